@@ -10,6 +10,7 @@ REGISTRY ?= registry.example.org/underlay
 IMAGE    ?= $(REGISTRY)/openstack-cloud-controller-manager:$(VERSION)
 DRIVER_IMAGE ?= $(REGISTRY)/cinder-csi-plugin:$(VERSION)
 BIN      := bin
+SOURCES  := cli cmd hack internal pkg sandbox test
 
 DEMO_PROGRAMS := underlay openstack-cloud-controller-manager
 DEMO_PACKAGES := ./cmd/openstack-cloud-controller-manager ./hack/demo/run-demo
@@ -22,7 +23,7 @@ INSTALLED   := underlay openstack-cloud-controller-manager $(if $(filter Linux l
 PLUGINS     := kubectl-underlay kubectl_complete-underlay
 COMPLETIONS := bash:bash-completion/completions/underlay zsh:zsh/site-functions/_underlay fish:fish/vendor_completions.d/underlay.fish
 
-# Builds, images, releases and labs share one variant of every dependency, as does internal/gocommand. grpcnotrace drops
+# Builds, images, releases and labs share one variant of every dependency, as does sandbox/gocommand. grpcnotrace drops
 # templates for which the linker would keep every exported method. Binaries are stripped, and need no DWARF.
 VARIANT            := -tags=grpcnotrace -gcflags=all=-dwarf=false
 export CGO_ENABLED ?= 0
@@ -47,8 +48,22 @@ SUMMARY := go tool -modfile=hack/tools/go.mod gotestsum --format=pkgname --forma
 TEST    := $(SUMMARY) -- $(TEST_FLAGS) -count=1
 LAB     := go test $(TEST_FLAGS) -count=1 -v
 
-# CACHED are arguments for SUMMARY. They allow cached results, except for tests that can start a process.
-CACHED := --raw-command -- go run ./hack/gotest $(TEST_FLAGS)
+# Go's test cache does not track what a child process reads. STARTS_PROCESS matches code that starts one, directly or through
+# a library of Kubernetes, and `starting` lists the packages that have such code in the files that the grep flag $(1) selects.
+STARTS_PROCESS := exec\.(Command|Cmd)|os\.StartProcess|\.(Fork)?Exec\(|"k8s\.io/(utils/exec|mount-utils)"
+starting        = $(sort $(shell grep -rlE --include='*.go' $(1) '$(STARTS_PROCESS)' $(SOURCES) | sed 's|/[^/]*$$||; s|^|underlay/|'))
+
+# cacheable lists the packages among $(1) that start no process, in their own files or in a dependency of their tests.
+# Property tests read RAPID_SEED and similar variables before the cache starts tracking, so with those it lists none.
+cacheable = $(if $(filter RAPID_%,$(.VARIABLES)),,$(filter-out $(call starting),$(shell \
+	go list -e -test -f '{{.ImportPath}} {{join .Deps " "}} ' $(1) | \
+	grep -vF $(patsubst %,-e ' % ',$(call starting,--exclude='*_test.go')) | sed -n 's/^\([^ ]*\)\.test .*/\1/p')))
+
+# cached_test gives SUMMARY the command that tests the packages $(2) with the flags $(1). The cacheable packages run
+# last, and the others with -count=1.
+cached_test = --raw-command -- bash -c "status=0; $(call both_tests,$(1),$(or $(shell go list -e $(2)),$(2)),$(call cacheable,$(2))) exit \$$status"
+both_tests  = $(call json_test,$(1) -count=1,$(filter-out $(3),$(2))) $(call json_test,$(1),$(filter $(3),$(2)))
+json_test   = $(if $(2),go test -json $(TEST_FLAGS) $(1) $(2) || status=1;)
 
 # NO_CLOUD hides the shell's cloud from a command. The others start a real OpenStack for a command, unless one is up.
 NO_CLOUD     := env $(foreach name,$(filter OS_% UNDERLAY_OPENSTACK%,$(.VARIABLES)),-u $(name))
@@ -60,28 +75,22 @@ WITH_AMPHORAE = $(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavi
 # UNIT are the packages that no lab runs.
 UNIT = $(shell go list ./... | grep -vE '^underlay/test/(alerts|conformance|contract|e2e|guests|install|nodeconfig|nodes|oidc|openstack|servers|internal/helm|internal/cmd/nodesctl)')
 
-# QUICK_TEST runs no labs but those on the Kubernetes of the demo. The slowest of QUICK_PACKAGES start first.
-# test/week has only a slow test, so it is not even linked.
-QUICK_TEST     = $(NO_CLOUD) UNDERLAY_LABS=demo GOGC=300 $(QUICK) $(SUMMARY) --hide-summary=skipped $(CACHED) -short -p 4 --
-QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./internal/tool/cleanup ./test/agreement ./test/servers $(filter-out underlay/test/week,$(UNIT))
+# quick_test runs the packages $(1), and no labs but those on the Kubernetes of the demo.
+# The slowest of QUICK_PACKAGES start first. test/week has only a slow test, so it is not even linked.
+quick_test     = $(NO_CLOUD) UNDERLAY_LABS=demo GOGC=300 $(QUICK) $(SUMMARY) --hide-summary=skipped $(call cached_test,-short -p 4,$(1))
+QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./cli/commands/cleanup ./test/agreement ./test/servers $(filter-out underlay/test/week,$(UNIT))
 
 # importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
 importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \
-	./cmd/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
+	./cmd/... ./cli/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
 
 # CONCURRENT packages import sync; test-short runs the RACED ones. The tests of handover are too slow for that.
-CONCURRENT = $(filter-out underlay/pkg/handover,$(call importing,Imports,Imports,sync|sync/atomic))
+CONCURRENT = $(filter-out underlay/cli/handover,$(call importing,Imports,Imports,sync|sync/atomic))
 RACED      = $(filter-out underlay/cmd/%,$(CONCURRENT))
 
 # The service controller of k8s.io/cloud-provider v0.37.4 writes its cache without a lock (controller.go:339), which any
 # test with node changes can hit. Only that package is left uninstrumented.
 RACE := -race -gcflags=k8s.io/cloud-provider/controllers/service=-race=false
-
-# FULL must not reach the parts of test-full, one of which is test.
-ifneq ($(FULL),)
-unexport FULL
-MAKEOVERRIDES := $(filter-out FULL=% FULL:=%,$(MAKEOVERRIDES))
-endif
 
 help:
 	@awk -F ':.*## ' ' \
@@ -101,24 +110,20 @@ demo: ## Run Underlay on a real Kubernetes and a simulated OpenStack
 		$(QUICK) $(GO) build -o $(BIN)/start-demo ./hack/demo
 	@$(QUICK) $(BIN)/start-demo $(DEMO_FLAGS)
 
-test: ## Run the quick tests, without root (PACKAGES=, FULL=yes)
-ifneq ($(FULL),)
-	$(if $(NO_MICROMAMBA),@echo 'Left out because micromamba is not in PATH: $(NO_MICROMAMBA)')
-	$(if $(UNDERLAY_OPENSTACK),@echo 'Left out because the cloud of openstack.env is used: $(ON_TESTBEDS)')
-	$(MAKE) test-full PARTS='$(filter-out $(NO_MICROMAMBA),$(if $(UNDERLAY_OPENSTACK),$(WITH_CLOUD),$(PARTS)))'
-else ifneq ($(PACKAGES),)
-	@$(QUICK_TEST) $(PACKAGES)
+test: ## Run the quick tests, without root (PACKAGES=)
+ifneq ($(PACKAGES),)
+	@$(call quick_test,$(PACKAGES))
 else
 	@echo 'Building the programs and the tests; the first results take a minute or more.'
 	@$(MAKE) --silent build-demo DEMO_PACKAGES='$(DEMO_PROGRAMS:%=./cmd/%) ./hack/controlplane'
 	@$(BIN)/demo/controlplane
-	@$(QUICK_TEST) $(QUICK_PACKAGES)
+	@$(call quick_test,$(QUICK_PACKAGES))
 	@echo 'Skipped tests are slow, or need root or a program: make test-full runs them.'
 endif
 
 verify: lint ## Check lint, format and generated files
 	go mod tidy -diff && cd hack/tools && go mod tidy -diff
-	test -z "$$(gofmt -l cmd hack internal pkg sandbox test)"
+	test -z "$$(gofmt -l $(SOURCES))"
 	@$(QUICK) bash -exc 'go run ./hack/docs -check; go run ./hack/nodefiles -check'
 
 IMAGE_ARGS = -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -arch "$(ARCH)" \
@@ -136,7 +141,7 @@ install: $(BIN)/.built ## Install binaries and shell completions (DESTDIR=, PREF
 
 # Built only where a source is newer, so that sudo make install needs no Go after make build. install asks for
 # .built, because the programs can be links to the demo's.
-$(BIN)/.built $(BIN)/underlay $(BIN)/cinder-csi-plugin: go.mod go.sum $(shell find cmd internal pkg sandbox -type f)
+$(BIN)/.built $(BIN)/underlay $(BIN)/cinder-csi-plugin: go.mod go.sum $(shell find cli cmd internal pkg sandbox -type f)
 	$(MAKE) build
 
 ##@ Build and release
@@ -204,12 +209,6 @@ PARTS := test-on-amphorae test-cilium test-l3agent test-verify test-dns test-han
 # ALONE are the parts that start after all others have ended, because their virtual machines need both cores.
 ALONE := test-servers
 
-# FULL=yes needs no micromamba, and uses the cloud of openstack.env where the shell names one.
-NO_MICROMAMBA = $(shell command -v micromamba >/dev/null || echo test-ingress test-kubernetes test-servers)
-ON_TESTBEDS   = $(filter test-on-% test-cilium test-l3agent test-verify test-dns test-handover test-onlink test-servers,$(PARTS))
-ON_CLOUD      = test-openstack test-contract test-nodes $(if $(UNDERLAY_OPENSTACK_NAMESPACES),test-ovn) test-dataplane
-WITH_CLOUD    = $(filter-out $(ON_TESTBEDS),$(PARTS:test-on-ovn=$(ON_CLOUD)))
-
 test-full: ## Install what the tests below need, and run them (PARTS=)
 	hack/packages buildah:buildah busybox:busybox chromium:chromium dropbear:dropbear-bin gpg:gpg gpg-agent:gpg-agent nc.openbsd:netcat-openbsd \
 		qemu-system-x86_64:qemu-system-x86 ssh:openssh-client systemd-analyze:systemd wget:wget
@@ -223,17 +222,15 @@ EXEMPT     = ^underlay/internal/testing/$(if $(CI),,$(subst $() ,,$(patsubst %,|
 
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 test-unit: ## All tests of packages; fails below 80 % coverage
-	@$(NO_CLOUD) GOMAXPROCS=1 GOGC=300 nice -n 5 $(SUMMARY) --format=standard-quiet $(CACHED) \
-		-p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover -- $(UNIT) | \
-		go run ./hack/coverage -min 80 -only '^underlay/(pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
-
-cover: test-unit ## The same as test-unit
+	@$(NO_CLOUD) GOMAXPROCS=1 GOGC=300 nice -n 5 $(SUMMARY) --format=standard-quiet \
+		$(call cached_test,-p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover,$(UNIT)) | \
+		go run ./hack/coverage -min 80 -only '^underlay/(cli|pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
 
 test-short: ## What make test leaves to CI: slow tests, the race detector
 	@SHORT=1 hack/parts test-slow test-race
 
 # SLOW packages have short tests that make test skips.
-SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' cmd hack internal pkg sandbox test | sed 's|/[^/]*$$||; s|^|underlay/|'))
+SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' $(SOURCES) | sed 's|/[^/]*$$||; s|^|underlay/|'))
 
 # CRASH_TESTS fail or kill a controller at each of its calls. They are too large for the race detector.
 CRASH_TESTS := -run '^Test(Faults|(Group)?Lifecycle)_' ./pkg/loadbalancer ./pkg/routes ./pkg/volumes/controller
@@ -345,7 +342,7 @@ test-services: ## Load balancers by Kubernetes' own suite (CASES=pattern)
 	$(WITH_AMPHORAE) $(LAB) -timeout 120m -run '^TestLoadBalancers_$(PROTOCOL)/($(CASES))' ./test/conformance/kubernetes
 
 test-ingress: ## Traefik behind a real amphora (needs micromamba)
-	$(WITH_AMPHORAE) $(LAB) -run '^TestIngress_' ./test/nodes
+	$(WITH_AMPHORAE) $(LAB) -run '^Test(Ingress_|ReplacementCostOnAmphorae)' ./test/nodes
 
 test-cilium: ## The real Cilium on routes, and its migration from VXLAN
 	hack/packages clang-19:clang-19 bpftool:bpftool tcpdump:tcpdump
@@ -383,7 +380,7 @@ test-on-ceph: ## Volumes, backups and Cinder's contract on Ceph
 		-run '^Test(VolumesOnRealServices|StorageClient|BackupDrivers)$$|^TestRealOpenStack$$/^(attachments|cinder)$$' ./test/openstack/scenario ./test/contract
 
 test-on-amphorae: ## test-amphora, test-services, test-ingress on one cloud
-	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services' $(filter-out $(NO_MICROMAMBA),test-ingress)
+	$(TESTBED) -with ovn,octavia,barbican,amphora run hack/parts 'test-amphora | test-services' test-ingress
 
 test-on-ml2: ## test-neutron on a cloud without OVN
 	$(TESTBED) run hack/parts test-neutron
@@ -413,7 +410,7 @@ nodes-down: ## End the nodes and remove their state
 ##@ Measurements
 
 bench: ## The benchmarks of the packages
-	go test -run '^$$' -bench . -benchmem ./pkg/... ./internal/... ./sandbox/...
+	go test -run '^$$' -bench . -benchmem ./pkg/... ./cli/... ./internal/... ./sandbox/...
 
 bench-scale: kubernetes ## 500 Services on 50 nodes (15 minutes)
 	go run ./test/bench/scale $(BENCH_FLAGS)
@@ -421,5 +418,5 @@ bench-scale: kubernetes ## 500 Services on 50 nodes (15 minutes)
 bench-dataplane: ## Pod routes against flannel's tunnel (root; 10 minutes)
 	$(GO) build -o $(BIN)/bench-dataplane ./test/bench/dataplane && $(BIN)/bench-dataplane $(BENCH_FLAGS)
 
-bench-volumes: build ## The CSI driver's memory, calls and time (7 minutes)
+bench-volumes: kubernetes ## The CSI driver alone and with its sidecars (12 minutes)
 	go run ./test/bench/volumes $(BENCH_FLAGS)

@@ -21,46 +21,45 @@ markdown_extensions:
 nav:
   - Home: README.md
   - Getting started:
-      - Quickstart: tutorial/first-cluster.md
+      - Quickstart: tutorial/local-demo.md
       - Install: how-to/deploy.md
       - Kustomize and static pods: how-to/deploy-without-helm.md
       - Images and charts: how-to/publish.md
       - Application credentials: how-to/create-a-credential.md
-      - Terraform, Cluster API, k3s: how-to/live-with-a-provisioner.md
+      - Terraform, Cluster API, k3s: how-to/use-a-cluster-installer.md
       - Migrate from upstream: how-to/move-to-underlay.md
   - Load balancers:
       - Expose a Service: how-to/expose-a-service.md
       - Ingress, TLS and pod backends: how-to/run-an-ingress-controller.md
-      - Resize, update or repair: how-to/replace-a-load-balancer.md
+      - Resize, update or repair: how-to/update-a-load-balancer.md
   - Volumes:
       - PVCs and snapshots: how-to/use-volumes.md
       - Backups and Velero: how-to/back-up-volumes.md
   - Pod networking:
       - Cilium, Calico or flannel: how-to/keep-your-cni-plugin.md
-      - Routes on the router: how-to/share-a-router.md
-      - Native routing on one subnet: how-to/route-by-the-network-plugin.md
-      - Nodes without a CNI plugin: how-to/route-on-the-link.md
+      - Routes on the router: how-to/route-pod-traffic.md
+      - Native routing on one subnet: how-to/use-native-routing.md
+      - Nodes without a CNI plugin: how-to/run-without-a-cni-plugin.md
   - Operations:
       - Nodes and failover: how-to/manage-nodes.md
       - Monitoring: how-to/monitor.md
       - how-to/change-cloud-conf.md
-      - Route limit and large clusters: how-to/raise-the-route-limit.md
+      - Route limit and large clusters: how-to/run-a-large-cluster.md
       - how-to/upgrade-and-uninstall.md
       - Replace a cluster or restore etcd: how-to/hand-over-to-a-new-cluster.md
       - Delete a cluster: how-to/clean-up-after-a-cluster.md
   - Security:
       - how-to/rotate-credentials.md
-      - OIDC authentication: how-to/log-in-without-a-secret.md
+      - OIDC authentication: how-to/authenticate-with-oidc.md
       - Management clusters: how-to/run-in-a-management-cluster.md
-      - Multi-tenancy: how-to/share-a-cluster.md
+      - Multi-tenancy: how-to/isolate-tenants.md
   - Troubleshooting:
-      - how-to/find-what-is-broken.md
-      - Load balancers: how-to/load-balancers-do-not-work.md
-      - Volumes: how-to/volumes-do-not-work.md
-      - Nodes and pod routes: how-to/routes-do-not-work.md
+      - how-to/diagnose-a-cluster.md
+      - Load balancers: how-to/troubleshoot-load-balancers.md
+      - Volumes: how-to/troubleshoot-volumes.md
+      - Nodes and pod routes: how-to/troubleshoot-nodes-and-routes.md
   - Reference:
       - Project status: reference/project-status.md
-      - reference/upgrade-notes.md
       - Ports and privileges: reference/security.md
       - Service annotations: reference/annotations.md
       - cloud.conf: reference/cloud-conf.md

@@ -12,7 +12,7 @@ import (
 	_ "k8s.io/component-base/metrics/prometheus/version" // kubernetes_build_info
 
 	csi "underlay/cmd/cinder-csi-plugin/app"
-	"underlay/pkg/verify/probe"
+	"underlay/pkg/probe"
 )
 
 func main() {

@@ -5,15 +5,14 @@ package main
 import (
 	"os"
 
+	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/component-base/cli"
 	_ "k8s.io/component-base/logs/json/register"          // --logging-format=json
 	_ "k8s.io/component-base/metrics/prometheus/clientgo" // client metrics
 	_ "k8s.io/component-base/metrics/prometheus/version"  // kubernetes_build_info
 
-	genericapiserver "k8s.io/apiserver/pkg/server"
-
 	ccm "underlay/cmd/openstack-cloud-controller-manager/app"
-	"underlay/pkg/verify/probe"
+	"underlay/pkg/probe"
 )
 
 func main() {

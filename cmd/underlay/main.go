@@ -12,6 +12,7 @@ import (
 
 	cli "underlay/cmd/underlay/app"
 	"underlay/internal/logging"
+	"underlay/internal/smallfile"
 )
 
 func main() {
@@ -23,6 +24,11 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), end...)
 	// Work that has begun is finished though its reader, head or less, is gone.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	context.AfterFunc(ctx, func() {
+		if smallfile.ReadsPipe() { // no context ends that wait, and commands read their files before they change anything
+			os.Exit(1)
+		}
+	})
 	code := cli.RunAs(ctx, os.Args[0], os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)

@@ -1,4 +1,4 @@
-# Adds Underlay to CAPO's default cluster template. See docs/how-to/live-with-a-provisioner.md#cluster-api.
+# Adds Underlay to CAPO's default cluster template. See docs/how-to/use-a-cluster-installer.md#cluster-api.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

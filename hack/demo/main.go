@@ -21,7 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"underlay/internal/localport"
+	"underlay/sandbox/localport"
 	simulator "underlay/sandbox/openstack"
 )
 

@@ -16,6 +16,7 @@ The cloud controller manager and the CSI driver read the same INI format as upst
 
 ## Syntax and precedence
 
+- Save this file, ` + "`clouds.yaml`" + ` and ` + "`secure.yaml`" + ` as UTF-8, or as UTF-16 with a byte order mark.
 - Write one ` + "`[Section]`" + ` or ` + "`key=value`" + ` per line. Names are case-insensitive, and unknown names cause a warning.
 - An unquoted ` + "`#`" + ` or ` + "`;`" + ` starts a comment, even inside a password. Enclose such values in double quotes, and escape quotes and backslashes with a backslash. Any other quotes become part of the value and cause a warning.
 - If you repeat a key that is not marked as repeatable, the last value applies and you get a warning. An empty value is treated as unset.
@@ -23,7 +24,7 @@ The cloud controller manager and the CSI driver read the same INI format as upst
 
 For ` + "`[Global]`" + `, this file takes precedence over ` + "`secure.yaml`" + `, then ` + "`clouds.yaml`" + `, and then the environment. Authentication methods are never combined. For example, a password in the file overrides an application credential in the environment.
 
-You can authenticate with an application credential, a Keystone password or token, or [OpenID Connect](../how-to/log-in-without-a-secret.md). Other types, such as ` + "`v3samlpassword`" + `, cause an error, and their password is not sent. Settings marked with 🔒 are masked in all output.
+You can authenticate with an application credential, a Keystone password or token, or [OpenID Connect](../how-to/authenticate-with-oidc.md). Other types, such as ` + "`v3samlpassword`" + `, cause an error, and their password is not sent. Settings marked with 🔒 are masked in all output.
 
 Most changes [require a restart](../how-to/change-cloud-conf.md#changes-that-require-a-restart).
 `
@@ -88,9 +89,6 @@ func meaningCell(key *config.Key) string {
 	}
 	if key.UsedBy == config.CSI {
 		text += " For the CSI driver."
-	}
-	if since := key.SinceRelease(); since != config.FirstRelease {
-		text += " Since " + since + "."
 	}
 	return text
 }

@@ -28,7 +28,7 @@ var pages = map[string]func(*bytes.Buffer){
 	"docs/reference/metrics.md":           metricsPage,
 	"docs/reference/volume-parameters.md": volumeParametersPage,
 	"docs/reference/volume-states.md":     volumeStatesPage,
-	"pkg/migration/flags.json":            migrationFlags,
+	"cli/migration/flags.json":            migrationFlags,
 }
 
 func main() {

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"underlay/cli/migration"
 	csi "underlay/cmd/cinder-csi-plugin/app"
 	ccm "underlay/cmd/openstack-cloud-controller-manager/app"
-	"underlay/pkg/migration"
 )
 
 // migrationFlags lists the flags of both programs for underlay migrate, which

@@ -18,7 +18,7 @@ import (
 	"syscall"
 
 	"underlay/hack/oci"
-	"underlay/internal/gocommand"
+	"underlay/sandbox/gocommand"
 )
 
 // job is what the command is asked to do.

@@ -12,10 +12,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"underlay/internal/tool/nodeconfig"
+	"underlay/cli/commands/nodeconfig"
 )
 
-const templates = "internal/tool/nodeconfig/files"
+const templates = "cli/commands/nodeconfig/files"
 
 func main() {
 	check := flag.Bool("check", false, "Write nothing; fail when a file is out of date.")

@@ -7,8 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
@@ -79,16 +77,12 @@ func layoutFiles(folder string, images []Image) ([]File, error) {
 	return files, err
 }
 
-var tagSuffix = regexp.MustCompile(`:[^/]*$`)
-
-// dockerManifest is the manifest.json of `docker save`, with the paths of the layout. It adds the tag latest, which
-// scripts push after loading. The layout has one name only, since skopeo refuses to choose.
+// dockerManifest returns the manifest.json of `docker save`, with the paths of the layout.
 func dockerManifest(image v1.Image, ref string) ([]byte, error) {
 	manifest, err := image.Manifest()
 	if err != nil {
 		return nil, err
 	}
 	blob := func(d v1.Descriptor) string { return "blobs/" + d.Digest.Algorithm + "/" + d.Digest.Hex }
-	tags := slices.Compact([]string{ref, tagSuffix.ReplaceAllString(ref, "") + ":latest"})
-	return json.Marshal(tarball.Manifest{{Config: blob(manifest.Config), RepoTags: tags, Layers: []string{blob(manifest.Layers[0])}}})
+	return json.Marshal(tarball.Manifest{{Config: blob(manifest.Config), RepoTags: []string{ref}, Layers: []string{blob(manifest.Layers[0])}}})
 }

@@ -99,11 +99,11 @@ func TestController(t *testing.T) {
 	}
 }
 
-func TestWriteFile_DockerLoadsLatest(t *testing.T) {
+func TestWriteFile_DockerTag(t *testing.T) {
 	file := archive(t, oci.Controller("registry.test:5000/web:v1", binary(t), "amd64"))
 	manifest, err := tarball.LoadManifest(func() (io.ReadCloser, error) { return os.Open(file) })
 	check(t, err)
-	if diff := cmp.Diff([]string{"registry.test:5000/web:v1", "registry.test:5000/web:latest"}, manifest[0].RepoTags); diff != "" {
+	if diff := cmp.Diff([]string{"registry.test:5000/web:v1"}, manifest[0].RepoTags); diff != "" {
 		t.Errorf("tags (-want +got):\n%s", diff)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/internal/gocommand"
+	"underlay/sandbox/gocommand"
 )
 
 // archiveReadme is the README.md of the archives; VERSION stands for the version.

@@ -14,3 +14,12 @@ func TestAllowAddresses_BothFamiliesInOneCommand(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestAllowClusterCIDRFlag_JoinsWithCommas(t *testing.T) {
+	cidrs := []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:42::/56")}
+	for i, want := range []string{"--allow-cluster-cidr=10.244.0.0/16", "--allow-cluster-cidr=10.244.0.0/16,fd00:42::/56"} {
+		if got := advice.AllowClusterCIDRFlag(cidrs[:i+1]); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -1,4 +1,4 @@
-// Package advice writes the commands by which a user lets packets through security groups.
+// Package advice writes the commands that Underlay suggests, and decides whether one that can interrupt something is shown.
 package advice
 
 import (
@@ -11,7 +11,10 @@ import (
 func Allow(flow neutron.Flow, groupID, groupName string) []text.Command {
 	create := text.Commandf("openstack security group rule create --%s --ethertype %s %s --remote-ip %s %s",
 		flow.Direction, etherType(flow), portFlags(flow), flow.Remote, groupID)
-	return append([]text.Command{create}, declareRule(groupName, flow)...)
+	if !nodeGroup.MatchString(groupName) {
+		return []text.Command{create}
+	}
+	return append([]text.Command{create}, DeclareRule(flow)...)
 }
 
 // AddGroup returns the command that gives a port another group, which is named by ID or name.

@@ -1,5 +1,5 @@
-// Package cloud has the error classes for responses of the cloud. Each class says what the caller
-// may do next.
+// Package cloud interprets the responses of OpenStack for all features: errors, timestamps, names and the status of
+// hosts. Each class of errors says what the caller may do next.
 //
 // Errors are classified once, where the API is called (pkg/openstack/session). All other code wraps
 // them with fmt.Errorf("verb object: %w", err) and checks them with errors.Is.

@@ -1,6 +1,9 @@
 package neutron
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // Within reports whether all of inner is in outer.
 func Within(inner, outer netip.Prefix) bool {
@@ -44,4 +47,12 @@ var reservedIPv4 = []netip.Prefix{netip.MustParsePrefix("100.64.0.0/10"), netip.
 // PublicIPv4 reports whether the prefix has IPv4 addresses that can be routed on the internet.
 func PublicIPv4(p netip.Prefix) bool {
 	return p.Addr().Is4() && p.Addr().IsGlobalUnicast() && !Private(p) && !Covered(p, reservedIPv4)
+}
+
+// FirstOverlap returns the first of the prefixes that overlaps other, and whether there is one.
+func FirstOverlap(prefixes []netip.Prefix, other netip.Prefix) (netip.Prefix, bool) {
+	if at := slices.IndexFunc(prefixes, other.Overlaps); at >= 0 {
+		return prefixes[at], true
+	}
+	return netip.Prefix{}, false
 }

@@ -9,6 +9,11 @@ import (
 	cloudproviderapi "k8s.io/cloud-provider/api"
 )
 
+// HostLabel is the Node label that identifies the physical host of the Node's server, so that Pods can be spread across
+// hosts. Its value is Nova's host ID, a hash that all servers of a project on one host share.
+// openstack-cloud-controller-manager sets the same label.
+const HostLabel = "topology.openstack.org/host-id"
+
 // Uninitialized reports whether the Node still has the taint with which it waits for its cloud provider.
 func Uninitialized(node *v1.Node) bool {
 	return hasTaint(node, cloudproviderapi.TaintExternalCloudProvider)
@@ -50,6 +55,17 @@ func OutOfServiceTaint(node *v1.Node) *v1.Taint {
 	return found
 }
 
+// controlPlaneRoles are the roles that kubeadm, k3s and RKE give to control plane nodes.
+var controlPlaneRoles = []string{"control-plane", "controlplane", "master", "etcd"}
+
+// ControlPlane reports whether the Node has the role of a control plane node.
+func ControlPlane(node *v1.Node) bool {
+	return slices.ContainsFunc(controlPlaneRoles, func(role string) bool {
+		_, found := node.Labels["node-role.kubernetes.io/"+role]
+		return found
+	})
+}
+
 // removalTaints are set by Cluster Autoscaler, Karpenter, and Karpenter before v1 on a Node whose server they will delete.
 var removalTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption"}
 
@@ -61,7 +77,17 @@ func MarkedForRemoval(node *v1.Node) bool {
 // BeingReplaced reports whether Cluster API is draining the Node in a rolling update. It taints all old Nodes at once, and
 // cordons each one shortly before it deletes the server.
 func BeingReplaced(node *v1.Node) bool {
-	return node.Spec.Unschedulable && hasTaint(node, "node.cluster.x-k8s.io/outdated-revision")
+	return node.Spec.Unschedulable && Outdated(node)
+}
+
+// Outdated reports whether a rolling update of Cluster API is going to replace the Node.
+func Outdated(node *v1.Node) bool { return hasTaint(node, "node.cluster.x-k8s.io/outdated-revision") }
+
+// NetworkUnavailable reports whether the Node's NetworkUnavailable condition is True.
+func NetworkUnavailable(node *v1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
+		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue
+	})
 }
 
 func hasTaint(node *v1.Node, keys ...string) bool {

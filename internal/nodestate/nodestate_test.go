@@ -80,3 +80,48 @@ func TestServerStopped_OnlyWithoutMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestNotReady_NeedsCondition(t *testing.T) {
+	for status, want := range map[v1.ConditionStatus]bool{v1.ConditionTrue: false, v1.ConditionFalse: true, v1.ConditionUnknown: true} {
+		if got := nodestate.NotReady(withReady(status)); got != want {
+			t.Errorf("Ready is %s: got %t", status, got)
+		}
+	}
+	if nodestate.NotReady(&v1.Node{}) {
+		t.Error("a Node without conditions counts as NotReady")
+	}
+}
+
+func TestControlPlane_ByRoleLabel(t *testing.T) {
+	const role = "node-role.kubernetes.io/"
+	for label, want := range map[string]bool{
+		role + "control-plane": true, role + "controlplane": true, role + "master": true, role + "etcd": true,
+		role + "worker": false, "example.com/master": false,
+	} {
+		if got := nodestate.ControlPlane(&v1.Node{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{label: ""}}}); got != want {
+			t.Errorf("%s: got %t", label, got)
+		}
+	}
+}
+
+func TestBeingReplaced_NeedsTaintAndCordon(t *testing.T) {
+	for key, outdated := range map[string]bool{"node.cluster.x-k8s.io/outdated-revision": true, "example.com/other": false} {
+		for _, cordoned := range []bool{false, true} {
+			node := tainted(key, v1.TaintEffectPreferNoSchedule)
+			node.Spec.Unschedulable = cordoned
+			if got := nodestate.BeingReplaced(node); got != (outdated && cordoned) {
+				t.Errorf("taint %s, cordoned %t: got %t", key, cordoned, got)
+			}
+		}
+	}
+}
+
+func TestNetworkUnavailable_OnlyIfTrue(t *testing.T) {
+	for status, want := range map[v1.ConditionStatus]bool{v1.ConditionTrue: true, v1.ConditionFalse: false, v1.ConditionUnknown: false} {
+		node := withReady(v1.ConditionTrue)
+		node.Status.Conditions = append(node.Status.Conditions, v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: status})
+		if got := nodestate.NetworkUnavailable(node); got != want {
+			t.Errorf("%s: got %t", status, got)
+		}
+	}
+}

@@ -22,8 +22,8 @@ func WasReplaced(description string) bool {
 // is written. Where the longer prefix does not fit, the cluster's name is shortened.
 func AsKept(description string) string {
 	kept := KeptPrefix + strings.TrimPrefix(WithKeepRequest(description, false), FloatingIPPrefix)
-	if before, after, found := strings.Cut(kept, " ["); found && len(kept) > MaxName && strings.HasSuffix(kept, "]") {
-		return cut(before, MaxName-len(" [")-len(after)) + " [" + after // release 0.1 wrote the mark last
+	if shortened, ok := truncateBeforeFinalMark(kept); ok {
+		return shortened
 	}
 	return TruncateName(kept)
 }

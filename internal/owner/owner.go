@@ -36,11 +36,10 @@ const (
 	// groupPrefix and groupEnd frame the Service in the description of a security group.
 	groupPrefix = "Security Group for "
 	groupEnd    = " Service LoadBalancer in cluster "
-	// firstGroupPrefix is the prefix of the description that release 0.1 gave security groups.
-	firstGroupPrefix = "Security group for Kubernetes external service "
 
-	// UnwatchedTag marks a load balancer whose pools were adopted from another controller without health monitors,
-	// although the Service would need them. No monitors are added to those pools.
+	// UnwatchedTag marks a load balancer whose untagged pools come from another controller, even if its description has
+	// a cluster's mark. The controller only reads the tag. Releases up to 0.8.0 wrote it, and the advice of the event
+	// LoadBalancerNameTaken tells operators to set it.
 	UnwatchedTag = "underlay_unwatched"
 	// FollowsPodsTag marks a pool of the provider ovn whose members are only the nodes with a pod, while its Service has
 	// externalTrafficPolicy=Local.
@@ -327,7 +326,7 @@ const optionalMark = `(?: \[underlay_[^\]]*\])?`
 // descriptions are those that this project and kubernetes/cloud-provider-openstack write
 // (pkg/openstack/loadbalancer.go and loadbalancer_service.go there).
 var descriptions = []*regexp.Regexp{
-	regexp.MustCompile(`^(?:Kubernetes|Floating IP for Kubernetes|Security group for Kubernetes) (?:external|adopted) service ([^ /]+/[^ /]+)` + optionalMark + ` from cluster (.+?)` + optionalMark + `$`),
+	regexp.MustCompile(`^(?:Kubernetes|Floating IP for Kubernetes|` + firstGroupSubject + `) (?:external|adopted) service ([^ /]+/[^ /]+)` + optionalMark + ` from cluster (.+?)` + optionalMark + `$`),
 	regexp.MustCompile(`^` + groupPrefix + `([^ /]+/[^ /]+)` + optionalMark + groupEnd + `(.+)$`),
 }
 

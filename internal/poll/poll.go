@@ -30,8 +30,22 @@ const (
 	busyThreshold = 3
 	// busyInterval is the least time between two polls then: waits that began one after the other would each ask for one.
 	busyInterval = 2 * time.Second
+	// urgentPeriod is how long Source.Urgent work is polled at the shortest interval.
+	urgentPeriod = 30 * time.Second
 	// timeout bounds one poll.
 	timeout = 30 * time.Second
+)
+
+// These constants set the intervals for Source.Prompt.
+const (
+	// Before the work is expected to end, the interval doubles from promptFirstInterval to MaxInterval. It then grows to
+	// the age of the work divided by promptEarlyDivisor.
+	promptFirstInterval = 2 * time.Second
+	promptEarlyDivisor  = 5
+	// Afterwards, the interval is at most promptLateInterval, or the time by which the work is late divided by
+	// promptLateDivisor if that is longer.
+	promptLateInterval = 4 * time.Second
+	promptLateDivisor  = 20
 )
 
 // OperationKind names a kind of operation that always takes about the same time. "" is an operation whose
@@ -56,6 +70,11 @@ type Source[T any] struct {
 	// Queued is a kind of work that the cloud does for few objects at a time, so that it takes
 	// longer when many are awaited. The interval of such waits doubles. "" means none.
 	Queued OperationKind
+	// Urgent is like Queued, but its interval does not grow during urgentPeriod. "" means none.
+	Urgent OperationKind
+	// Prompt is a kind of work whose end must be noticed soon. It is polled more often, but only while it is the only
+	// wait, so that many waits cause no more load. "" means none.
+	Prompt OperationKind
 	// OneByOne reports whether Read would make a call for each of so many objects. Then a poll reads only
 	// those that are due. If it is nil, each poll reads all. It is never called concurrently with Read.
 	OneByOne func(objects int) bool
@@ -151,8 +170,8 @@ func (p *Poller[T]) join(ctx context.Context, x *wait[T]) {
 		x.outcome <- outcome[T]{err: p.closed}
 		return
 	}
-	x.due = p.next(x, time.Now())
 	p.waits[x] = true
+	x.due = p.first(x, time.Now())
 	if p.running {
 		p.wakeUp()
 		return
@@ -216,22 +235,51 @@ func (p *Poller[T]) pause() (time.Duration, bool) {
 	return time.Until(due), true
 }
 
-func (p *Poller[T]) isQueued(x *wait[T]) bool { return x.kind != "" && x.kind == p.source.Queued }
+func (p *Poller[T]) isQueued(x *wait[T]) bool {
+	return x.kind != "" && (x.kind == p.source.Queued || x.kind == p.source.Urgent)
+}
+
+// isPrompt reports whether x is the only wait, and for Prompt work. The lock is held.
+func (p *Poller[T]) isPrompt(x *wait[T]) bool {
+	return x.kind != "" && x.kind == p.source.Prompt && len(p.waits) == 1
+}
+
+// first returns when a new wait needs its first poll. The lock is held.
+//
+// Prompt work may have ended while the caller did something else, so its age does not postpone that poll. If it is the
+// only wait, the poll can be due already.
+func (p *Poller[T]) first(x *wait[T], now time.Time) time.Time {
+	due := p.next(x, now)
+	if x.kind == "" || x.kind != p.source.Prompt {
+		return due
+	}
+	if p.isPrompt(x) {
+		return p.next(x, x.began)
+	}
+	return now.Add(min(due.Sub(now), p.next(x, x.began).Sub(x.began)))
+}
 
 // next returns when the wait needs its next poll. The lock is held.
 func (p *Poller[T]) next(x *wait[T], now time.Time) time.Time {
 	elapsed, expected := now.Sub(x.began), p.durations.expected(x.kind)
+	if x.kind != "" && x.kind == p.source.Urgent && elapsed < urgentPeriod {
+		return now.Add(MinInterval)
+	}
 	if elapsed < expected {
 		// The expectation may come from a single slow operation, such as a write to an unreachable amphora.
 		longest := earlyInterval
 		if p.isQueued(x) {
 			longest = MaxInterval
+		} else if p.isPrompt(x) {
+			longest = min(max(elapsed, promptFirstInterval), max(elapsed/promptEarlyDivisor, MaxInterval), earlyInterval)
 		}
 		return now.Add(min(max(expected-elapsed, MinInterval), longest))
 	}
 	gap := (elapsed - expected) / time.Duration(cmp.Or(p.source.AgeDivisor, 3))
 	if p.isQueued(x) && len(p.waits) >= busyThreshold {
 		gap = elapsed - expected
+	} else if p.isPrompt(x) {
+		gap = min(gap, max((elapsed-expected)/promptLateDivisor, promptLateInterval))
 	}
 	return now.Add(min(max(gap, MinInterval), MaxInterval))
 }

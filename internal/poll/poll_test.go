@@ -420,3 +420,20 @@ func TestPoll_OneByOneReadsWhatIsDue(t *testing.T) {
 		})
 	}
 }
+
+// Three waits are polled every two seconds at most, and those of Queued work would double that interval.
+func TestPoll_UrgentWorkIsNoticedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const takes = 13 * time.Second
+		s := &site{began: time.Now(), ready: map[string]time.Duration{"a": takes, "b": takes, "c": takes}}
+		p := poll.New(poll.Source[bool]{Name: "thing", Read: s.read, Urgent: update})
+		var all sync.WaitGroup
+		for id := range s.ready {
+			all.Go(func() { p.Await(t.Context(), id, update, ready) })
+		}
+		all.Wait()
+		if late := time.Since(s.began) - takes; late > 2*time.Second || len(s.reads) > 8 {
+			t.Errorf("the end was noticed %s late, after the polls %v; want at most 2s and 8 polls", late, s.at())
+		}
+	})
+}

@@ -17,13 +17,9 @@ import (
 	"underlay/internal/text"
 )
 
-// Missing returns the rights of the component that the subject does not have, according to the API
-// server, whatever its authorizers are. The caller needs the right to create SubjectAccessReviews.
-func Missing(ctx context.Context, reviews authorizationclient.SubjectAccessReviewInterface, c Component, subject rbacv1.Subject) ([]Right, error) {
-	return Lacking(ctx, reviews, Of(c), subject)
-}
-
-// Lacking is Missing for some rights. The rule of each result has only the resources and verbs that were denied.
+// Lacking returns those of the needed rights that the subject does not have, according to the API server, whatever its
+// authorizers are. The rule of each result has only the resources and verbs that were denied. The caller needs the right
+// to create SubjectAccessReviews.
 func Lacking(ctx context.Context, reviews authorizationclient.SubjectAccessReviewInterface, needed []Right, subject rbacv1.Subject) ([]Right, error) {
 	var missing []Right
 	for _, right := range needed {

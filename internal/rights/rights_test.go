@@ -121,7 +121,7 @@ func TestExplain_HowToGrant(t *testing.T) {
 
 // TestMissing_AsksAsSubject: an authorizer sees the name, the groups, the namespace and the object
 // that a call of the subject has.
-func TestMissing_AsksAsSubject(t *testing.T) {
+func TestLacking_AsksAsSubject(t *testing.T) {
 	for name, tc := range map[string]struct {
 		subject   rbacv1.Subject
 		component Component
@@ -156,7 +156,7 @@ func TestMissing_AsksAsSubject(t *testing.T) {
 				review.Status.Allowed = true
 				return true, review, nil
 			})
-			missing, err := Missing(t.Context(), client.AuthorizationV1().SubjectAccessReviews(), tc.component, tc.subject)
+			missing, err := Lacking(t.Context(), client.AuthorizationV1().SubjectAccessReviews(), Of(tc.component), tc.subject)
 			if err != nil || len(missing) > 0 || !asked {
 				t.Errorf("got %v, %v; asked for %+v: %t", missing, err, tc.asked, asked)
 			}
@@ -164,18 +164,18 @@ func TestMissing_AsksAsSubject(t *testing.T) {
 	}
 }
 
-func TestMissing_NoAnswer(t *testing.T) {
+func TestLacking_NoAnswer(t *testing.T) {
 	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Group: "authorization.k8s.io", Resource: "subjectaccessreviews"}, "", errors.New("no"))
 	})
-	missing, err := Missing(t.Context(), client.AuthorizationV1().SubjectAccessReviews(), CloudControllerManager, User("ccm"))
+	missing, err := Lacking(t.Context(), client.AuthorizationV1().SubjectAccessReviews(), Of(CloudControllerManager), User("ccm"))
 	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "check the permissions of ccm") || missing != nil {
 		t.Errorf("got %v and %v, want an error that names ccm", missing, err)
 	}
 }
 
-func TestMissing_EveryVerb(t *testing.T) {
+func TestLacking_EveryVerb(t *testing.T) {
 	client := kubetest.NewAPI()
 	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		review := action.(clienttesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview).DeepCopy()
@@ -184,7 +184,7 @@ func TestMissing_EveryVerb(t *testing.T) {
 			(asked.Resource != "configmaps" || asked.Verb == "get") && asked.Subresource != "status"
 		return true, review, nil
 	})
-	missing, err := Missing(t.Context(), client.AuthorizationV1().SubjectAccessReviews(), CloudControllerManager, ServiceAccount("cloud", "ccm"))
+	missing, err := Lacking(t.Context(), client.AuthorizationV1().SubjectAccessReviews(), Of(CloudControllerManager), ServiceAccount("cloud", "ccm"))
 	if err != nil {
 		t.Fatal(err)
 	}

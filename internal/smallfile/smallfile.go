@@ -1,5 +1,5 @@
 // Package smallfile reads files that belong in memory as a whole: configuration, certificates, tokens. A wrong path,
-// such as that of a disk image, a device or a named pipe, costs neither the process's memory nor endless waiting.
+// such as that of a disk image or a device, causes an error instead of exhausting the process's memory.
 package smallfile
 
 import (
@@ -8,19 +8,11 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"syscall"
-	"time"
+	"sync/atomic"
 )
 
 // Limit is the size of the largest file in bytes. A system's bundle of CA certificates has about 250 KiB.
 const Limit = 4 << 20
-
-// How long a pipe may be without a writer, and how long its writer may take. That may be a program that asks for a
-// passphrase.
-const (
-	writerTimeout = 5 * time.Second
-	pipeTimeout   = time.Minute
-)
 
 // TooLargeError is the error for content beyond a limit.
 type TooLargeError struct{ Limit int }
@@ -33,33 +25,31 @@ func (e TooLargeError) Error() string {
 	return fmt.Sprintf("it is longer than the limit of %d KiB", e.Limit>>10)
 }
 
-// ErrSilentPipe is the error for a pipe that was not written and closed in time.
-var ErrSilentPipe = errors.New("it is a pipe, and no program has written it to the end")
-
 // Read is os.ReadFile for at most Limit bytes.
 func Read(path string) ([]byte, error) { return ReadUpTo(path, Limit) }
 
 // ReadUpTo is os.ReadFile for at most limit bytes. Errors are *fs.PathError.
 func ReadUpTo(path string, limit int) ([]byte, error) {
-	isPipe, flags := IsPipe(path), os.O_RDONLY
-	if isPipe {
-		flags |= syscall.O_NONBLOCK // or opening it waits for a writer without end
+	if IsPipe(path) {
+		openPipes.Add(1)
+		defer openPipes.Add(-1)
 	}
-	file, err := os.OpenFile(path, flags, 0)
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	var from io.Reader = file
-	if isPipe {
-		from = newPipe(file)
-	}
-	content, err := ReadAll(from, limit)
+	content, err := ReadAll(file, limit)
 	if named := (*fs.PathError)(nil); err != nil && !errors.As(err, &named) {
 		err = &fs.PathError{Op: "read", Path: path, Err: err}
 	}
 	return content, err
 }
+
+var openPipes atomic.Int32
+
+// ReadsPipe reports whether ReadUpTo is reading a pipe, which blocks until another program writes to it.
+func ReadsPipe() bool { return openPipes.Load() > 0 }
 
 // ReadAll is io.ReadAll for at most limit bytes.
 func ReadAll(from io.Reader, limit int) ([]byte, error) {
@@ -93,40 +83,11 @@ func Check(paths ...string) error {
 	return nil
 }
 
+// ErrPipeReadOnce is for callers that would read a pipe again, which would block.
+var ErrPipeReadOnce = errors.New("a pipe can be read only once")
+
 // IsPipe reports whether the path is that of a pipe, whose content only the first reader gets.
 func IsPipe(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode()&fs.ModeNamedPipe != 0
-}
-
-// pipe reads a pipe that was opened without blocking.
-type pipe struct {
-	file    *os.File
-	opened  time.Time
-	written bool
-}
-
-func newPipe(file *os.File) *pipe {
-	p := &pipe{file: file, opened: time.Now()}
-	_ = file.SetReadDeadline(p.opened.Add(pipeTimeout)) // macOS has no deadline for pipes, and returns EAGAIN instead
-	return p
-}
-
-// Read implements io.Reader. The end of the file, before anything was written, means that there is no writer yet.
-func (p *pipe) Read(into []byte) (int, error) {
-	for {
-		n, err := p.file.Read(into)
-		p.written = p.written || n > 0
-		timeout := pipeTimeout
-		switch {
-		case errors.Is(err, io.EOF) && !p.written:
-			timeout = writerTimeout
-		case !errors.Is(err, syscall.EAGAIN) && !errors.Is(err, os.ErrDeadlineExceeded):
-			return n, err
-		}
-		if time.Since(p.opened) >= timeout {
-			return 0, ErrSilentPipe
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
 }

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"underlay/internal/smallfile"
 )
@@ -53,25 +51,15 @@ func TestRead_Sizes(t *testing.T) {
 	}
 }
 
-func TestRead_PipeWithoutWriter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		if _, err := smallfile.Read(namedPipe(t)); !errors.Is(err, smallfile.ErrSilentPipe) {
-			t.Errorf("got %v, want ErrSilentPipe", err)
-		}
-	})
-}
-
-func TestRead_PipeWithLateWriter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		path := namedPipe(t)
-		if err := smallfile.Check(path); err != nil {
-			t.Fatal(err)
-		}
-		written := make(chan error)
-		time.AfterFunc(time.Second, func() { written <- os.WriteFile(path, []byte("text"), 0o600) })
-		got, err := smallfile.Read(path)
-		if err = errors.Join(err, <-written); err != nil || string(got) != "text" {
-			t.Errorf("got %q and %v, want the text", got, err)
-		}
-	})
+func TestRead_Pipe(t *testing.T) {
+	path := namedPipe(t)
+	if err := smallfile.Check(path); err != nil { // it must not wait for a writer
+		t.Fatal(err)
+	}
+	written := make(chan error)
+	go func() { written <- os.WriteFile(path, []byte("text"), 0o600) }()
+	got, err := smallfile.Read(path)
+	if err = errors.Join(err, <-written); err != nil || string(got) != "text" {
+		t.Errorf("got %q and %v, want the text", got, err)
+	}
 }

@@ -46,8 +46,9 @@ func NewDedupRecorder(recorder Recorder, period time.Duration) *DedupRecorder {
 
 // Event records e on the object unless it did so for the same topic within the period. It reports
 // whether it did. The message is not compared: it may hold a request ID. It is recorded as one line of
-// bounded length.
+// bounded length. Every call counts a Warning, so that its alert lasts as long as the problem is found.
 func (r *DedupRecorder) Event(object Object, e Event, topic, message string) bool {
+	e.Count()
 	due := r.Due(object, e.Reason, topic)
 	if due && r.recorder != nil {
 		r.recorder.Event(object, e.Type, e.Reason, text.Message(message))

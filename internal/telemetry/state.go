@@ -26,12 +26,16 @@ const (
 	Initialized State = "Initialized"
 	// InService: the Node is Ready and has no out-of-service taint, and its server runs.
 	InService State = "InService"
+	// VolumeZoneCurrent: the label by which volumes are placed names no other zone than that of the Node's server.
+	VolumeZoneCurrent State = "VolumeZoneCurrent"
 	// Routed: routes and address pairs deliver all of its pod CIDRs to the Node.
 	Routed State = "Routed"
 	// NetworkAvailable: NetworkUnavailable became false after the event.
 	NetworkAvailable State = "NetworkAvailable"
 	// RoutesConfigured: pod routes are either managed or no longer used.
 	RoutesConfigured State = "RoutesConfigured"
+	// ClusterCIDRAllowed: the controller manager runs with --allow-cluster-cidr, or with its key and a range.
+	ClusterCIDRAllowed State = "ClusterCIDRAllowed"
 )
 
 // The states of a PersistentVolumeClaim.

@@ -14,6 +14,8 @@ type Event struct {
 	Meaning, Advice string
 	// Until is the state in which the cause of a Warning on a Service, Node or PVC has ended.
 	Until State
+	// Harm says whether a Warning means lost traffic or data. Normal events have none.
+	Harm Harm
 }
 
 // Metric declares one Prometheus metric.

@@ -1,4 +1,4 @@
-# Refuses annotations with which a Service reaches beyond its namespace: docs/how-to/share-a-cluster.md.
+# Refuses annotations with which a Service reaches beyond its namespace: docs/how-to/isolate-tenants.md.
 # Each message begins with the value of restrict in cloud.conf that it stands for. Remove the validations
 # that you do not want. Needs Kubernetes 1.30.
 apiVersion: admissionregistration.k8s.io/v1

@@ -49,7 +49,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cinder-csi-plugin
-          image: registry.example.org/underlay/cinder-csi-plugin:v0.8.0
+          image: registry.example.org/underlay/cinder-csi-plugin:v0.9.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           command: [/bin/cinder-csi-plugin]
@@ -114,6 +114,8 @@ spec:
             - --timeout=3m
             - --retry-interval-max=30s
             - --worker-threads=100
+            - --kube-api-qps=100
+            - --kube-api-burst=200
           resources:
             requests:
               cpu: 10m
@@ -142,6 +144,8 @@ spec:
             - --retry-interval-max=15s
             - --reconcile-sync=10m
             - --worker-threads=100
+            - --kube-api-qps=100
+            - --kube-api-burst=200
           resources:
             requests:
               cpu: 10m
@@ -167,6 +171,9 @@ spec:
             - --timeout=3m
             - --retry-interval-max=30s
             - --handle-volume-inuse-error=false
+            - --workers=100
+            - --kube-api-qps=100
+            - --kube-api-burst=200
           resources:
             requests:
               cpu: 10m
@@ -193,6 +200,9 @@ spec:
             - --timeout=3m
             - --retry-interval-max=30s
             - --extra-create-metadata
+            - --worker-threads=100
+            - --kube-api-qps=100
+            - --kube-api-burst=200
           resources:
             requests:
               cpu: 10m

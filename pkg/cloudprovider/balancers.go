@@ -11,31 +11,23 @@ import (
 	cloudprovider "k8s.io/cloud-provider"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/endpoints"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/endpoints"
 )
 
-// newBalancers creates the load balancer feature, or returns nil if cloud.conf disables it. Pods
-// can be members only if podRoutes is true, which means that they are reachable from outside the cluster.
-func (p *Provider) newBalancers(podRoutes bool) *loadbalancer.Controller {
+// newBalancers creates the load balancer feature, or returns nil if cloud.conf disables it. It depends on p.routes.
+func (p *Provider) newBalancers() *loadbalancer.Controller {
 	if !p.config.LoadBalancer.Enabled {
 		return nil
 	}
-	options := loadbalancer.Options{
-		Config:       p.config.LoadBalancer,
-		Classes:      p.config.LoadBalancerClasses,
-		ClusterCIDRs: p.decision.CIDRs,
-		ClusterName:  p.options.ClusterName,
-		Events:       p.events,
-		Certificates: p.client,
-		Secrets:      p.secrets.Of,
-
-		LocalEndpoints:   p.endpoints.Of,
-		FrameworkWorkers: p.options.ServiceWorkers,
-	}
-	if podRoutes {
-		options.Endpoints, options.Pods = p.endpoints.Of, p.kubernetes
+	options := loadbalancer.OptionsFor(p.config, loadbalancer.Environment{
+		ClusterName: p.options.ClusterName, ClusterCIDRs: p.decision.CIDRs, RoutesOn: p.routes != nil,
+		Certificates: p.client, Secrets: p.secrets.Of, Endpoints: p.endpoints.Of,
+	})
+	options.Events, options.FrameworkWorkers = p.events, p.options.ServiceWorkers
+	if options.Endpoints != nil {
+		options.Pods = p.kubernetes
 	}
 	return loadbalancer.New(p.client, p.options.As(serviceController), identityOf(p.kubernetes), p.listNodes, p.listServices, options)
 }

@@ -18,16 +18,16 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"underlay/cli/commands/cleanup"
+	cli "underlay/cli/connect"
+	"underlay/cli/explain"
+	"underlay/cli/preflight"
+	"underlay/internal/nodestate"
 	"underlay/internal/testing/cloudmodel"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
-	"underlay/internal/tool/cleanup"
-	cli "underlay/internal/tool/connect"
 	"underlay/pkg/config"
-	"underlay/pkg/explain"
 	"underlay/pkg/openstack"
-	"underlay/pkg/preflight"
-	"underlay/pkg/routes"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
 	simulator "underlay/sandbox/openstack"
@@ -118,7 +118,7 @@ func (i *installation) followCheck() (lines []string) {
 func (i *installation) wantNodes() {
 	for n, server := range i.servers {
 		node := kubetest.Get(i.t, i.api.CoreV1().Nodes(), server.Name)
-		if routes.Uninitialized(node) || node.Labels[v1.LabelTopologyZone] != i.zones[n] {
+		if nodestate.Uninitialized(node) || node.Labels[v1.LabelTopologyZone] != i.zones[n] {
 			i.t.Errorf("node %s has the taints %v and the labels %v", node.Name, node.Spec.Taints, node.Labels)
 		}
 	}

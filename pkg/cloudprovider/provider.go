@@ -23,14 +23,16 @@ import (
 	routecontroller "k8s.io/cloud-provider/controllers/route"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/endpoints"
-	"underlay/internal/lease"
-	"underlay/internal/nodemetrics"
 	"underlay/internal/poll"
-	"underlay/internal/secrets"
+	"underlay/internal/telemetry"
+	"underlay/pkg/cloudprovider/lease"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
+	"underlay/pkg/instances/nodemetrics"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/endpoints"
+	"underlay/pkg/loadbalancer/secrets"
+	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 )
@@ -107,6 +109,11 @@ var (
 // New returns a Provider without using the network. It fails only on invalid flags. The provider runs the background
 // work of client.
 func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface, events record.EventRecorder, options Options) (*Provider, error) {
+	if options.Routes.AllowsClusterCIDR() {
+		effective := *cfg
+		effective.Route = cfg.Route.WithClusterCIDRAllowed()
+		cfg = &effective
+	}
 	decision, err := decideRoutes(options.Routes, cfg.Route)
 	if err != nil {
 		return nil, err
@@ -114,6 +121,7 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 	if options.As == nil {
 		options.As = func(string) kubernetes.Interface { return kube }
 	}
+	telemetry.RegisterWarnings(instances.Events, routes.Events, []telemetry.Event{routes.CreateFailed}, signals.Events)
 	p := &Provider{options: options, config: cfg, client: client, kubernetes: kube, events: events, decision: decision, drain: newDrain()}
 	p.instances = instances.New(nodesClient{client}, p.listNodes, nodeWriter{options.As(nodeController).CoreV1().Nodes()}, events, instances.Options{
 		Networking:          cfg.Networking,
@@ -125,21 +133,15 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 	})
 	if len(decision.CIDRs) > 0 {
 		p.gate = routes.NewGate(options.As(nodeController))
-		p.routes = routes.New(nodesClient{client}, p.listNodes, routes.NewConfigMapLedger(options.As(routeController)), events, routes.Options{
-			RouterID:          cfg.Route.RouterID,
-			AddressPairsOnly:  cfg.Route.AddressPairsOnly,
-			AllowClusterCIDRs: cfg.Route.AllowClusterCIDR,
-			ClusterCIDRs:      decision.CIDRs,
-			Region:            cfg.Global.Region,
-			Gate:              p.gate,
-			ClusterID:         identityOf(kube),
-		})
+		routeOptions := routes.OptionsFor(cfg, decision.CIDRs)
+		routeOptions.Gate, routeOptions.ClusterID = p.gate, identityOf(kube)
+		p.routes = routes.New(nodesClient{client}, p.listNodes, routes.NewConfigMapLedger(options.As(routeController)), events, routeOptions)
 	}
 	if p.endpoints, err = p.watchPods(); err != nil {
 		return nil, err
 	}
 	p.secrets = secrets.New(kube, func(namespace, name string) { p.balancers.SecretChanged(namespace, name) })
-	p.balancers = p.newBalancers(p.routes != nil && !p.config.Route.AddressPairsOnly)
+	p.balancers = p.newBalancers()
 	client.SetPortScope(p.portScope)
 	return p, nil
 }
@@ -165,11 +167,8 @@ func (p *Provider) Initialize(_ cloudprovider.ControllerClientBuilder, stop <-ch
 	}
 	if p.routes != nil {
 		p.running.Go(func() { p.routes.Run(ctx) })
-	}
-	if p.decision.SettingMissing {
-		p.running.Go(func() {
-			routes.WarnIfTurnedOff(ctx, routes.NewConfigMapLedger(p.kubernetes), p.listNodes, p.events, p.decision.Reason)
-		})
+	} else {
+		p.running.Go(func() { p.warnIfRoutesTurnedOff(ctx) })
 	}
 	if p.balancers != nil {
 		p.running.Go(func() { p.balancers.Run(ctx) })
@@ -183,6 +182,21 @@ func (p *Provider) Initialize(_ cloudprovider.ControllerClientBuilder, stop <-ch
 			log.Error(err, "The leader lease will expire instead of being released on shutdown")
 		}
 	}
+}
+
+// warnIfRoutesTurnedOff records events while the cluster depends on routes or address pairs that are no longer managed.
+func (p *Provider) warnIfRoutesTurnedOff(ctx context.Context) {
+	if !p.options.Routes.ConfigureCloudRoutes && !p.config.Route.AllowClusterCIDR {
+		return // the user has turned them off on purpose
+	}
+	off := routes.TurnedOff{
+		Ledger: routes.NewConfigMapLedger(p.kubernetes), Nodes: p.listNodes, Ports: p.client.ClusterPorts,
+		RangeMissing: p.decision.RangeMissing,
+	}
+	if p.decision.SettingMissing {
+		off.MissingSetting = p.decision.Reason
+	}
+	off.Run(ctx, p.events)
 }
 
 // disableRoutesOnOverlay turns routes off if the configuration does not say whether they are wanted and the cluster
@@ -200,7 +214,7 @@ func (p *Provider) disableRoutesOnOverlay(ctx context.Context) {
 	for err != nil && poll.Sleep(ctx, time.Second) == nil {
 		written, err = ledger.Load(ctx)
 	}
-	if len(written) > 0 || p.nodesHadRoutes(ctx) {
+	if len(routes.WithoutClusterPairs(written)) > 0 || p.nodesHadRoutes(ctx) {
 		return
 	}
 	if err != nil {
@@ -211,7 +225,7 @@ func (p *Provider) disableRoutesOnOverlay(ctx context.Context) {
 		Reason:     "--allocate-node-cidrs and --configure-cloud-routes are set, which distributions do for any pod network, but cloud.conf names no router; set router-id in [Route] to turn pod routes on",
 		Surprising: p.config.Route.Present,
 	}
-	p.balancers = p.newBalancers(false)
+	p.balancers = p.newBalancers()
 }
 
 func (p *Provider) nodesHadRoutes(ctx context.Context) bool {

@@ -20,9 +20,10 @@ import (
 	"k8s.io/client-go/tools/record"
 	cloudprovider "k8s.io/cloud-provider"
 
-	"underlay/internal/lease"
+	"underlay/internal/neutron"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
+	"underlay/pkg/cloudprovider/lease"
 	"underlay/pkg/config"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
@@ -202,7 +203,7 @@ func TestRoutes_KeptWithDistributionFlags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newProcess(t, routeSection, aDistributions)
 		ledger := routes.NewConfigMapLedger(w.cluster)
-		if err := ledger.Save(t.Context(), []routes.Route{{Destination: "10.244.1.0/24", NextHop: "10.0.0.2"}}); err != nil {
+		if err := ledger.Save(t.Context(), []neutron.Route{{Destination: "10.244.1.0/24", NextHop: "10.0.0.2"}}); err != nil {
 			t.Fatal(err)
 		}
 		away := 3 // the API server is away for a moment

@@ -1,8 +1,6 @@
 package cloudprovider
 
 import (
-	"errors"
-	"fmt"
 	"net/netip"
 	"strings"
 
@@ -24,7 +22,12 @@ type RouteFlags struct {
 	// AllocateNodeCIDRs is --allocate-node-cidrs, which has no effect in this program. Distributions set it together
 	// with the other flags for every cloud controller manager, whatever the pod network is.
 	AllocateNodeCIDRs bool
+	// AllowClusterCIDR is --allow-cluster-cidr, in the form of ClusterCIDR. It overrides the other flags and [Route].
+	AllowClusterCIDR string
 }
+
+// AllowsClusterCIDR reports whether --allow-cluster-cidr has a value.
+func (f RouteFlags) AllowsClusterCIDR() bool { return strings.TrimSpace(f.AllowClusterCIDR) != "" }
 
 // routeDecision is the result of decideRoutes: the CIDRs for which this process manages routes, or
 // why it manages none.
@@ -36,6 +39,8 @@ type routeDecision struct {
 	Surprising bool
 	// SettingMissing is true if routes are disabled although no flag turns them off.
 	SettingMissing bool
+	// RangeMissing is true if the missing setting is the range for the key allow-cluster-cidr.
+	RangeMissing bool
 	// OnlyIfOurs is true if no router is named and the flags are those of a distribution that names
 	// one if the pods need routes. Routes are then enabled only if this cluster already has some.
 	OnlyIfOurs bool
@@ -43,7 +48,8 @@ type routeDecision struct {
 
 // decideRoutes is the truth table of pod routes:
 //
-//	allow-cluster-cidr, no --cluster-cidr    error
+//	--allow-cluster-cidr                     on, for address pairs only; error if it is unusable
+//	its key, and no --cluster-cidr           off, with a warning
 //	--configure-cloud-routes=false           off
 //	--controllers without the route one      off, with a warning if flag and [Route] are both given
 //	no [Route] section, flag not given       off: other clusters' files work unchanged
@@ -57,8 +63,16 @@ type routeDecision struct {
 // In all other cases, a [Route] section with an empty router-id means that the router is discovered.
 func decideRoutes(flags RouteFlags, route config.Route) (routeDecision, error) {
 	switch {
+	case flags.AllowsClusterCIDR():
+		cidrs, err := config.ParseClusterCIDRs("--allow-cluster-cidr", flags.AllowClusterCIDR)
+		return routeDecision{CIDRs: cidrs}, err
 	case route.AllowClusterCIDR && strings.TrimSpace(flags.ClusterCIDR) == "":
-		return routeDecision{}, errors.New("allow-cluster-cidr in [Route] requires --cluster-cidr: set it to the network plugin's pod range; with Helm, set cluster.cidr")
+		return routeDecision{
+			Reason:         "allow-cluster-cidr in [Route] has no range; set --allow-cluster-cidr to the network plugin's pod range (with Helm, cluster.allowCIDR), or remove the key",
+			Surprising:     true,
+			SettingMissing: true,
+			RangeMissing:   true,
+		}, nil
 	case !flags.ConfigureCloudRoutes:
 		return routeDecision{Reason: "--configure-cloud-routes=false", Surprising: route.AllowClusterCIDR}, nil
 	case flags.ControllerOff:
@@ -72,29 +86,6 @@ func decideRoutes(flags RouteFlags, route config.Route) (routeDecision, error) {
 			SettingMissing: true,
 		}, nil
 	}
-	cidrs, err := parseClusterCIDRs(flags.ClusterCIDR)
+	cidrs, err := config.ParseClusterCIDRs("--cluster-cidr", flags.ClusterCIDR)
 	return routeDecision{CIDRs: cidrs, OnlyIfOurs: flags.AllocateNodeCIDRs && route.RouterID == "" && !route.AddressPairsOnly}, err
-}
-
-// parseClusterCIDRs reads one CIDR or one of each family, canonical. The
-// framework accepts no more (app/core.go, startRouteController).
-func parseClusterCIDRs(list string) ([]netip.Prefix, error) {
-	var cidrs []netip.Prefix
-	var problems []error
-	families := map[bool]netip.Prefix{}
-	for item := range strings.SplitSeq(list, ",") {
-		cidr, err := netip.ParsePrefix(strings.TrimSpace(item))
-		if err != nil {
-			problems = append(problems, fmt.Errorf("--cluster-cidr: %q is not a CIDR such as 10.244.0.0/16", item))
-			continue
-		}
-		cidr = cidr.Masked()
-		if first, taken := families[cidr.Addr().Is4()]; taken {
-			problems = append(problems, fmt.Errorf("--cluster-cidr: %s and %s are of the same address family; at most one CIDR per family is allowed", first, cidr))
-			continue
-		}
-		families[cidr.Addr().Is4()] = cidr
-		cidrs = append(cidrs, cidr)
-	}
-	return cidrs, errors.Join(problems...)
 }

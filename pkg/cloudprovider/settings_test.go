@@ -51,7 +51,7 @@ var notHere = map[string]string{
 	"Global tls-insecure":      "a real connection: network_test.go of pkg/openstack/session",
 	"Route address-pairs-only": "it changes routes and ports: pairs_only_test.go of pkg/routes",
 	"Route allow-cluster-cidr": "it changes ports and the initialization of nodes: cluster_cidr_test.go",
-	"Route on-link":            "only the tool acts on it: node_on_link_test.go of pkg/explain",
+	"Route on-link":            "only the tool acts on it: node_on_link_test.go of cli/explain",
 	"Metadata search-order":    "only the CSI driver reads it: settings_test.go of cmd/cinder-csi-plugin/app",
 }
 

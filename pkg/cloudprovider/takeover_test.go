@@ -15,6 +15,7 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/routes"
@@ -244,7 +245,7 @@ func (u *untidyCluster) podNetwork() []string {
 
 // wantServed checks a new node, which counts as working from then on.
 func (u *untidyCluster) wantServed(node *v1.Node, podNetwork []string) {
-	if routes.Uninitialized(node) || !routes.HadRoute(node) {
+	if nodestate.Uninitialized(node) || !routes.HadRoute(node) {
 		u.t.Fatalf("--cluster-cidr=%s: the new %s is not open: %v", u.setup.flags.ClusterCIDR, node.Name, node.Status.Conditions)
 	}
 	all := strings.Join(podNetwork, "\n")

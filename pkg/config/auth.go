@@ -133,7 +133,7 @@ func (a authChecker) refuse(method Method, keys ...string) {
 }
 
 func (a authChecker) missing(key, why, advice string) {
-	if !a.b.bad[key] && !a.blameCloudsFile(a.b) {
+	if !a.b.bad[key] && !a.blameCloudsFile(a.b, key) {
 		a.addProblem(a.b, key, Error, why, advice)
 	}
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -126,7 +127,7 @@ func (r *reader) cloudsFile(b *block) (string, map[string]map[string]any) {
 		}
 		clouds := r.parseClouds(b, file, text, "clouds")
 		if clouds != nil && len(clouds) == 0 {
-			p := structureProblem(yamlLines(text), "clouds", "clouds", "the file has no clouds")
+			p := structureProblem(b.cloudsLines[file].find("clouds"), "clouds", "the file has no clouds")
 			p.File = file
 			r.add(*p)
 			return "", nil
@@ -140,41 +141,46 @@ func (r *reader) cloudsFile(b *block) (string, map[string]map[string]any) {
 // parseClouds returns the entries below the top key of a YAML file, or nil after it has reported why not.
 func (r *reader) parseClouds(b *block, file string, text []byte, top string) map[string]map[string]any {
 	b.watch = append(b.watch, file)
-	clouds, p := decodeClouds(text, top)
+	lines := splitYAML(Decode(text))
+	b.cloudsLines[file] = lines
+	if line := lines.findInvisible(); line > 0 {
+		r.add(Problem{Severity: Warning, File: file, Line: line,
+			Message: "the line has an invisible character in its indentation or at its key", Advice: "type the line again, with plain spaces"})
+	}
+	clouds, p := decodeClouds(lines, top)
 	if p != nil {
 		p.File = file
-		r.add(*p)
-		return nil
-	}
-	lines := yamlLines(text)
-	if p := findMistake(lines, mistakes...); p != nil && b.suspect == nil {
-		p.File, b.suspect = file, p
-	}
-	if p := findMistake(lines, invisibleCharacter); p != nil {
-		p.File, p.Severity = file, Warning
 		r.add(*p)
 	}
 	return clouds
 }
 
-// blameCloudsFile is called when something is missing. It reports the mistake in a clouds file that is valid YAML all the
-// same, and whether there is one.
-func (r *reader) blameCloudsFile(b *block) bool {
-	if b.suspect == nil {
+// blameCloudsFile is called when a key is missing. It reports the mistake in a valid clouds file that explains this, and
+// returns whether there is one.
+func (r *reader) blameCloudsFile(b *block, key string) bool {
+	p := cmp.Or(b.emptyInClouds(key), b.suspect)
+	if p == nil {
 		return false
 	}
-	r.report.Problems = slices.DeleteFunc(r.report.Problems, func(p Problem) bool {
-		return p.Severity == Warning && p.File == b.suspect.File && p.Line == b.suspect.Line
-	})
-	p := *b.suspect
 	p.Section, p.Subsection = b.section.Name, b.name
-	r.add(p)
+	r.add(*p)
 	return true
 }
 
-// blameInvisible is blameCloudsFile for the one mistake that changes the names of the clouds.
-func (r *reader) blameInvisible(b *block) bool {
-	return b.suspect != nil && b.suspect.Kind == invisibleInCloudsFile && r.blameCloudsFile(b)
+// emptyInClouds returns a problem if the cloud's entry has the key, but without text. YAML reads an unquoted password that
+// begins with a character such as # or ! that way.
+func (b *block) emptyInClouds(key string) *Problem {
+	for _, e := range b.clouds {
+		auth, _ := mapping(e.fields["auth"])
+		for _, path := range b.section.key(key).Clouds {
+			field := strings.TrimPrefix(path, "auth.")
+			if content, found := auth[field]; found && scalar(content) == "" {
+				return &Problem{Severity: Error, File: e.file, Line: b.cloudsLines[e.file].find(b.values["cloud"].text(), field),
+					Message: "YAML reads no text as the value of " + field, Advice: "write the value in single quotes"}
+			}
+		}
+	}
+	return nil
 }
 
 // cloudName returns the name of the entry to use: that of cloud or OS_CLOUD, or the only one.
@@ -190,8 +196,6 @@ func (r *reader) cloudName(b *block, file string, clouds map[string]map[string]a
 	case len(names) == 1:
 		b.put("cloud", names[0], Origin{Kind: FromClouds, Name: file})
 		return names[0]
-	case r.blameInvisible(b):
-		return ""
 	default:
 		r.addProblem(b, "use-clouds", Error, "the file "+file+" has several clouds, and none is chosen", "write cloud=NAME; "+advice)
 		return ""
@@ -199,11 +203,9 @@ func (r *reader) cloudName(b *block, file string, clouds map[string]map[string]a
 	if _, ok := clouds[name]; ok {
 		return name
 	}
-	if !r.blameInvisible(b) {
-		p := b.problem("cloud", Error, fmt.Sprintf("there is no cloud %s in %s", quote(clip(name)), file), advice)
-		p.Kind = UnknownCloud
-		r.add(p)
-	}
+	p := b.problem("cloud", Error, fmt.Sprintf("there is no cloud %s in %s", quote(clip(name)), file), advice)
+	p.Kind = UnknownCloud
+	r.add(p)
 	return ""
 }
 
@@ -255,7 +257,7 @@ func (r *reader) profile(b *block, own entry) entry {
 	switch {
 	case isText && !fileExists:
 		r.add(undefined)
-	case !hasURL && b.suspect == nil:
+	case !hasURL:
 		b.suspect = &undefined
 	}
 	return entry{}

@@ -3,6 +3,7 @@ package config_test
 import (
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,46 +26,47 @@ var brokenClouds = []struct {
 	line     int
 	cause    string
 }{
-	{"    auth:", "\tauth:", 3, "tab"},
-	{"      username", "    \tusername", 5, "tab"},
-	{"    auth:", "    auth:\u00a0", 3, "no-break space"},
-	{"auth_url: ", "auth_url:\u00a0", 4, "no-break space"},
-	{"password: ", "password:\u00a0", 7, "no-break space"},
+	{"    auth:", "\tauth:", 3, "not valid YAML"},
+	{"      username", "    \tusername", 5, "not valid YAML"},
+	{"    auth:", "    auth:\u00a0", 3, "invisible"},
+	{"auth_url: ", "auth_url:\u00a0", 4, "invisible"},
+	{"password: ", "password:\u00a0", 7, "invisible"},
 	{"password: ", "password\u200b: ", 7, "invisible"},
-	{"  ", "\u00a0\u00a0", 2, "no-break space"},
-	{"clouds:", "```yaml\nclouds:", 1, "Markdown"},
-	{"R\n", "R\n```\n", 9, "Markdown"},
-	{"    region_name", "=======\n    region_name", 8, "merge conflict"},
-	{"username: ", "username:", 5, "no space after the colon"},
-	{"username: ", "username=", 5, "not YAML"},
-	{soundClouds, "[Global]\npassword=" + marker, 1, "format of cloud.conf"},
-	{soundClouds, "#!/bin/sh\nexport OS_PASSWORD=" + marker, 2, "shell script"},
-	{"alice", "{{ user }}", 5, "placeholder"},
-	{"alice", "al\xefce", 5, "not UTF-8"},
-	{"alice", "al\x1bice", 5, "control character"},
-	{marker, `"` + marker, 7, "not closed"},
-	{marker, `"a"` + marker + `"`, 7, "follows the closing quote"},
-	{marker, `"\q` + marker + `"`, 7, "backslash"},
-	{marker, "@" + marker, 7, "reserves"},
-	{marker, "*" + marker, 7, "begins with *"},
-	{marker, "!" + marker, 7, "meaning in YAML"},
-	{marker, "#" + marker, 7, "meaning in YAML"},
-	{marker, "a: " + marker, 7, "colon"},
+	{"  ", "\u00a0\u00a0", 2, "invisible"},
+	{"clouds:", "```yaml\nclouds:", 1, "not valid YAML"},
+	{"R\n", "R\n```\n", 9, "not valid YAML"},
+	{"    region_name", "=======\n    region_name", 8, "not valid YAML"},
+	{"username: ", "username:", 5, "not valid YAML"},
+	{"username: ", "username=", 5, "not valid YAML"},
+	{soundClouds, "[Global]\npassword=" + marker, 1, "keys and values"},
+	{soundClouds, "#!/bin/sh\nexport OS_PASSWORD=" + marker, 1, "keys and values"},
+	{"alice", "{{ user }}", 5, "not valid YAML"},
+	{"alice", "al\xefce", 5, "not valid YAML"},
+	{"alice", "al\x1bice", 5, "not valid YAML"},
+	{marker, `"` + marker, 7, "not valid YAML"},
+	{marker, `"a"` + marker + `"`, 7, "not valid YAML"},
+	{marker, `"\q` + marker + `"`, 7, "not valid YAML"},
+	{marker, "@" + marker, 7, "not valid YAML"},
+	{marker, "*" + marker, 7, "not valid YAML"},
+	{marker, "!" + marker, 7, "single quotes"},
+	{marker, "#" + marker, 7, "single quotes"},
+	{marker, "a: " + marker, 7, "not valid YAML"},
 	{"      project_id", "     project_id", 6, "not valid YAML"},
 	{"      project_id", "       project_id", 6, "not valid YAML"},
 	{"  it:\n", "", 7, "the name is missing"},
 	{"  it:", "- it:", 1, "a list"},
 }
 
-func TestCloudsFile_BrokenIsOneError(t *testing.T) {
+func TestCloudsFile_BrokenHasFileAndLine(t *testing.T) {
 	for _, test := range brokenClouds {
 		for _, end := range []string{"\n", "\r\n"} {
 			text := strings.ReplaceAll(strings.ReplaceAll(soundClouds, test.from, test.to), "\n", end)
 			env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": text})
 			_, report := config.Read(strings.NewReader(useClouds), "cloud.conf", env)
-			got, place := lines(report, config.Error), fmt.Sprintf("error %s/cwd/clouds.yaml:%d: ", dir, test.line)
-			if len(got) != 1 || !strings.HasPrefix(got[0], place) || !strings.Contains(got[0], test.cause) || strings.Contains(everything(report), marker) {
-				t.Errorf("%q: got %q, want line %d and %q alone, without the secret", test.to, got, test.line, test.cause)
+			got, place := lines(report, config.Warning), fmt.Sprintf(" %s/cwd/clouds.yaml:%d: ", dir, test.line)
+			found := slices.ContainsFunc(got, func(p string) bool { return strings.Contains(p, place) && strings.Contains(p, test.cause) })
+			if !found || report.Count(config.Error) != 1 || strings.Contains(everything(report), marker) {
+				t.Errorf("%q: got %q, want one error, and line %d with %q, without the secret", test.to, got, test.line, test.cause)
 			}
 		}
 	}
@@ -73,14 +75,14 @@ func TestCloudsFile_BrokenIsOneError(t *testing.T) {
 func TestCloudsFile_BrokenSecureFileOfTwoSections(t *testing.T) {
 	env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": cloudWith("", yamlUser), "cwd/secure.yaml": "clouds:\n\tit: {}\n"})
 	_, report := config.Read(strings.NewReader(useClouds+"[Global \"b\"]\nuse-clouds\n"), "cloud.conf", env)
-	expect(t, report, dir, []string{"error DIR/cwd/secure.yaml:2: the line is indented with a tab"})
+	expect(t, report, dir, []string{"error DIR/cwd/secure.yaml:2: the file is not valid YAML"})
 }
 
 // A file that has all that is needed stays usable.
 func TestCloudsFile_HarmlessMistakes(t *testing.T) {
 	for text, want := range map[string][]string{
 		soundClouds + "    note: |\n      a=b\n      ```\n":                   nil,
-		strings.Replace(soundClouds, "region_name:", "region_name\u00a0:", 1): {"warning DIR/cwd/clouds.yaml:8: the line has a no-break space"},
+		strings.Replace(soundClouds, "region_name:", "region_name\u00a0:", 1): {"warning DIR/cwd/clouds.yaml:8: the line has an invisible character"},
 	} {
 		env, dir := environment(t, nil, map[string]string{"cwd/clouds.yaml": text})
 		_, report := config.Read(strings.NewReader(useClouds), "cloud.conf", env)

@@ -7,6 +7,7 @@
 //
 // How a file becomes a Config:
 //
+//	decode.go       bytes → text
 //	lines.go        text → logical lines; gcfg parses each of them
 //	sections.go     lines → sections with their values; unknown names, repeats
 //	clouds.go,

@@ -116,6 +116,9 @@ var serviceKeys = []Key{
 	{Name: "node-selector", Kind: Labels, UsedBy: Controller,
 		Meaning: "A node must have all of these labels to become a member.",
 		field:   at(func(l *LoadBalancer) any { return &l.NodeSelector })},
+	{Name: "max-member-nodes", Kind: Int, Default: "25", UsedBy: Controller,
+		Meaning: "With `externalTrafficPolicy: Cluster`, a pool takes new nodes only while it has fewer usable ones than this. 0 makes all nodes members.",
+		field:   at(func(l *LoadBalancer) any { return &l.MaxMemberNodes })},
 	{Name: "max-shared-lb", Kind: Int, Default: "2", Min: 1, UsedBy: Controller, Needs: "Octavia 2.5",
 		Meaning: "How many Services may share one load balancer.",
 		field:   at(func(l *LoadBalancer) any { return &l.MaxSharedLB })},
@@ -135,7 +138,7 @@ var serviceKeys = []Key{
 		Meaning: "Where TLS containers are stored. With `external`, the reference is passed to Octavia without validation.",
 		field:   at(func(l *LoadBalancer) any { return &l.ContainerStore })},
 	{Name: "restrict", Kind: Words, Values: restrictValues, Adds: true, UsedBy: Controller,
-		Meaning: "[Restrictions for multi-tenant clusters](../how-to/share-a-cluster.md). May be repeated.",
+		Meaning: "[Restrictions for multi-tenant clusters](../how-to/isolate-tenants.md). May be repeated.",
 		field:   at(func(l *LoadBalancer) any { return &l.Restrict })},
 }
 

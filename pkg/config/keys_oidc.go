@@ -23,7 +23,7 @@ func inAuth(name string) []string { return []string{"auth." + name, name} }
 
 var oidcKeys = []Key{
 	{Name: "auth-type", Kind: Text, UsedBy: both, Method: ByOIDC, Env: authTypeVariables, Clouds: []string{"auth_type"},
-		Meaning: "`v3oidcaccesstoken`, `v3oidcclientcredentials` or `v3oidcpassword` for [a login through OpenID Connect](../how-to/log-in-without-a-secret.md). " +
+		Meaning: "`v3oidcaccesstoken`, `v3oidcclientcredentials` or `v3oidcpassword` for [a login through OpenID Connect](../how-to/authenticate-with-oidc.md). " +
 			"`password`, `token` or `v3applicationcredential` selects that method if a source has its credentials beside others.",
 		field: at(func(g *Global) any { return &g.AuthType })},
 	{Name: "identity-provider", Kind: Text, UsedBy: both, Method: ByOIDC, Env: []string{"OS_IDENTITY_PROVIDER"}, Clouds: inAuth("identity_provider"),

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"strings"
@@ -45,7 +44,6 @@ var (
 	headerLine  = regexp.MustCompile(`^\[[ \t]*([\pL][\pL\p{Nd}_.-]*)`)
 	settingLine = regexp.MustCompile(`^([\pL][\pL\p{Nd}_.-]*)[ \t\r]*`)
 	ownLine     = regexp.MustCompile(`^[ \t\r]*(\[|[\pL][\pL\p{Nd}_.-]*[ \t\r]*=)`)
-	byteOrder   = []byte("\ufeff")
 )
 
 // maxJoins bounds how many lines backslashes join to one.
@@ -55,10 +53,6 @@ const maxJoins = 64
 // join a line that is clearly a setting or a header: gcfg would do that, and put a password into
 // the previous value.
 func split(text []byte) []line {
-	text = bytes.TrimPrefix(text, byteOrder)
-	if !bytes.Contains(text, []byte("\n")) {
-		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-	}
 	physical := strings.Split(string(text), "\n")
 	var lines []line
 	for i := 0; i < len(physical); i++ {

@@ -87,7 +87,7 @@ func Read(r io.Reader, name string, env Env) (*Config, Report) {
 		return unreadable(name, err)
 	}
 	rd := &reader{name: name, env: env, config: &Config{}}
-	rd.read(text)
+	rd.read(Decode(text))
 	rd.report.sort()
 	return rd.config, rd.report
 }
@@ -101,7 +101,7 @@ func unreadable(name string, err error) (*Config, Report) {
 
 // readAdvice returns what to do about a file that cannot be read: the usual advice, unless it is no such file at all.
 func readAdvice(err error, usual string) string {
-	if errors.As(err, &smallfile.TooLargeError{}) || errors.Is(err, smallfile.ErrSilentPipe) {
+	if errors.As(err, &smallfile.TooLargeError{}) {
 		return "check that it is the right file"
 	}
 	return usual

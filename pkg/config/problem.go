@@ -70,8 +70,6 @@ const (
 	UnknownCloud
 	// ProtectionIgnored means that a line has no effect, but may be meant to protect load balancers.
 	ProtectionIgnored
-	// invisibleInCloudsFile is the kind of the mistake invisibleCharacter.
-	invisibleInCloudsFile
 	// endpointInCloudsFile means that a key of clouds.yaml selects an endpoint that may not be used.
 	endpointInCloudsFile
 )

@@ -113,6 +113,22 @@ type ignoredSetting struct {
 	section, subsection string
 }
 
+// settingsAfterCarriageReturns returns the settings that follow a carriage return inside a line. Many editors show them on
+// a line of their own, but gcfg reads them as part of the comment or value before them. They are attributed to
+// [LoadBalancer], where a protection would take effect.
+func settingsAfterCarriageReturns(text []byte) (settings []ignoredSetting) {
+	for i, physical := range strings.Split(string(text), "\n") {
+		_, rest, _ := strings.Cut(strings.TrimSpace(physical), "\r")
+		for _, l := range split([]byte(strings.ReplaceAll(rest, "\r", "\n"))) {
+			l.number = i + 1
+			if s := parse(l); !s.header && s.fault == nil {
+				settings = append(settings, ignoredSetting{statement: s, section: "LoadBalancer"})
+			}
+		}
+	}
+	return settings
+}
+
 // meantProtection returns the protection that the line may request, or "".
 func (s ignoredSetting) meantProtection() Protection {
 	value := s.value

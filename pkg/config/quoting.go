@@ -17,7 +17,7 @@ var placeholder = regexp.MustCompile(`^(\$[A-Z][A-Z0-9_]+|\$\{[^{}]+\}|\{\{.*\}\
 // checkQuoting reports characters that were copied with a value and are part of it now. Inside of
 // double quotes (quoted) other quotation marks are accepted.
 func (k *Key) checkQuoting(text string, quoted bool) *fault {
-	meant := strings.TrimFunc(strings.Map(replaceInvisible, text), isQuoteOrSpace)
+	meant := strings.TrimFunc(text, isQuoteOrSpace)
 	advice, ifMeant := fmt.Sprintf("write %s=%s", k.Name, quoteIfNeeded(clip(meant))), ""
 	value := " " + quote(clip(text))
 	if k.hides(text) {
@@ -27,11 +27,11 @@ func (k *Key) checkQuoting(text string, quoted bool) *fault {
 		ifMeant = "; if this is intended, put the whole value in double quotes"
 	}
 	first, last := strings.ContainsAny(firstRune(text), quoteMarks), strings.ContainsAny(lastRune(text), quoteMarks)
-	switch i := strings.IndexFunc(text, isInvisible); {
+	switch {
 	case meant == "": // nothing would be left to write
 		return nil
-	case i >= 0:
-		return &fault{Warning, fmt.Sprintf("the value%s has an invisible character, %U", value, []rune(text[i:])[0]), advice + ", typed by hand"}
+	case strings.ContainsFunc(text, isInvisible):
+		return &fault{Warning, "the value has an invisible character", "type the value again"}
 	case strings.TrimSpace(text) != text:
 		return &fault{Warning, fmt.Sprintf("leading or trailing whitespace is part of the value%s", value), advice}
 	case placeholder.MatchString(text):
@@ -75,18 +75,6 @@ func isInvisible(c rune) bool {
 	return c < 0x10000 && unicode.Is(unicode.Cf, c)
 }
 
-// replaceInvisible replaces characters for which isInvisible is true.
-func replaceInvisible(c rune) rune {
-	switch {
-	case !isInvisible(c):
-		return c
-	case unicode.IsSpace(c) || c == '\u2007' || c == '\u202f':
-		return ' '
-	default:
-		return -1
-	}
-}
-
 // checkQuoting checks the values that are not from the file. YAML has removed its own quotes, so
 // remaining ones are intended.
 func (r *reader) checkQuoting(b *block) {
@@ -94,9 +82,6 @@ func (r *reader) checkQuoting(b *block) {
 		key := &b.section.Keys[i]
 		v := b.values[key.Name]
 		if v == nil || v.origin.Kind != FromEnvironment && v.origin.Kind != FromClouds {
-			continue
-		}
-		if v.hasWindowsLineEnd() { // checkLineEnds reports it
 			continue
 		}
 		quoted := v.origin.Kind == FromClouds && strings.ContainsAny(firstRune(v.text())+lastRune(v.text()), "\"'`")
@@ -118,15 +103,8 @@ func (s *statement) faultySetting() *fault {
 		}
 		return &fault{Error, "the line is a shell command", "remove the line"}
 	}
-	typed := strings.TrimSpace(strings.Map(func(c rune) rune {
-		if unicode.Is(unicode.Pd, c) || c == '−' {
-			return '-'
-		}
-		return replaceInvisible(c)
-	}, s.text))
-	if m := settingLine.FindStringSubmatch(typed); typed != s.text && m != nil && strings.HasPrefix(typed[len(m[0]):], "=") {
-		s.name = m[1]
-		return &fault{Error, "the key has an invisible character, or one that only looks like a hyphen or a space", fmt.Sprintf("type %s= by hand", hyphens(s.name))}
+	if strings.Contains(s.text, "=") {
+		return &fault{Error, "the text before the = is not a valid key", "type the key again, with only letters, digits and hyphens"}
 	}
 	if s.name == "" {
 		return &fault{Error, "the line is neither a section, a setting nor a comment", "write key=value, or # in front of a comment"}

@@ -125,7 +125,7 @@ func upstreamFeatures() *config.Config {
 			FloatingSubnetID: "66666666-6666-4666-8666-666666666666", FloatingSubnet: "~^public-.*", FloatingSubnetTags: "&one,two",
 			InternalLB: true, CreateMonitor: true, MonitorDelay: 10 * time.Second, MonitorTimeout: 7 * time.Second,
 			MonitorMaxRetries: 2, MonitorMaxRetriesDown: 4, ManageSecurityGroups: true,
-			NodeSelector: "env=prod,node-role.kubernetes.io/worker", MaxSharedLB: 5, EnableIngressHostname: true,
+			NodeSelector: "env=prod,node-role.kubernetes.io/worker", MaxMemberNodes: 25, MaxSharedLB: 5, EnableIngressHostname: true,
 			IngressHostnameSuffix:  "sslip.io",
 			DefaultTLSContainerRef: "https://barbican.example.com/v1/containers/77777777-7777-4777-8777-777777777777",
 			ContainerStore:         "barbican",
@@ -156,7 +156,7 @@ func TestRead_UpstreamDefaults(t *testing.T) {
 		Metadata: config.Metadata{SearchOrder: []string{"configDrive", "metadataService"}, RequestTimeout: 90 * time.Second},
 		LoadBalancer: config.LoadBalancer{
 			Enabled: true, LBProvider: "amphora", LBMethod: "ROUND_ROBIN", CascadeDelete: true, MonitorDelay: 5 * time.Second,
-			MonitorTimeout: 3 * time.Second, MonitorMaxRetries: 1, MonitorMaxRetriesDown: 3, MaxSharedLB: 2,
+			MonitorTimeout: 3 * time.Second, MonitorMaxRetries: 1, MonitorMaxRetriesDown: 3, MaxMemberNodes: 25, MaxSharedLB: 2,
 			IngressHostnameSuffix: "nip.io", ContainerStore: "barbican",
 		},
 		BlockStorage: config.BlockStorage{NodeVolumeAttachLimit: 256},

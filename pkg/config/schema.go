@@ -63,9 +63,6 @@ const (
 	MustName               // [LoadBalancerClass "gold"]
 )
 
-// FirstRelease is the release in which a key arrived, unless it says otherwise.
-const FirstRelease = "0.1.0"
-
 // Section declares one section of cloud.conf.
 type Section struct {
 	Name    string
@@ -102,8 +99,6 @@ type Key struct {
 	Adds   bool
 	Secret bool
 	UsedBy Program
-	// Since is the first release with the key; "" is the first of all.
-	Since string
 	// Needs names the API that the key depends on.
 	Needs string
 	// Env and Clouds are the variable and the clouds.yaml entries that stand
@@ -118,14 +113,6 @@ type Key struct {
 	Retired string
 
 	field func(holder any) any
-}
-
-// SinceRelease returns the release in which the key arrived.
-func (k *Key) SinceRelease() string {
-	if k.Since == "" {
-		return FirstRelease
-	}
-	return k.Since
 }
 
 // repeats reports whether writing the key again adds to it.

@@ -28,11 +28,12 @@ type block struct {
 	watch   []string        // files that values came from
 
 	// Only in [Global]:
-	authTypes  map[Source]authType
-	oidcOffers []fallback // for fillOIDC, in the order of their precedence
-	clouds     []entry    // the layers of its cloud in clouds.yaml
-	incomplete bool       // its clouds.yaml could not be used
-	suspect    *Problem   // a mistake in its clouds.yaml that may be why something is missing
+	authTypes   map[Source]authType
+	oidcOffers  []fallback           // for fillOIDC, in the order of their precedence
+	clouds      []entry              // the layers of its cloud in clouds.yaml
+	cloudsLines map[string]yamlLines // the clouds files that were read, by path
+	incomplete  bool                 // its clouds.yaml could not be used
+	suspect     *Problem             // a mistake in its clouds.yaml that may be why something is missing
 }
 
 // value is the unconverted text of a key.
@@ -53,16 +54,14 @@ func (v *value) text() string {
 }
 
 func (r *reader) read(text []byte) {
-	lines, legible := split(text), false
-	switch {
-	case utf16(text):
-		r.add(Problem{Severity: Error, Message: "the file is UTF-16", Advice: "save it as UTF-8"})
-	case isCloudsFile(text, lines):
+	lines := split(text)
+	legible := !isCloudsFile(text, lines)
+	if legible {
+		r.collect(lines)
+		r.ignored = append(r.ignored, settingsAfterCarriageReturns(text)...)
+	} else {
 		r.add(Problem{Severity: Error, Kind: CloudsFileAsConfig, Message: "the file is a clouds.yaml, not a cloud.conf",
 			Advice: "use a cloud.conf that names it, with the three lines [Global], use-clouds=true and clouds-file=PATH"})
-	default:
-		legible = true
-		r.collect(lines)
 	}
 	r.complete()
 	for _, b := range r.blocks {
@@ -71,7 +70,6 @@ func (r *reader) read(text []byte) {
 			r.fillFromClouds(b)
 			r.fillFromEnvironment(b)
 			r.fillOIDC(b)
-			r.checkLineEnds(b)
 			r.checkQuoting(b)
 		}
 		r.convert(b)
@@ -84,10 +82,6 @@ func (r *reader) read(text []byte) {
 		r.checkIgnoredProtections()
 	}
 	r.settings()
-}
-
-func utf16(text []byte) bool {
-	return len(text) >= 2 && (text[0] == 0xff && text[1] == 0xfe || text[0] == 0xfe && text[1] == 0xff)
 }
 
 // collect assigns the lines to blocks.
@@ -154,7 +148,7 @@ func (r *reader) block(section *Section, name string, line int) *block {
 		}
 	}
 	b := &block{section: section, name: name, line: line, values: map[string]*value{}, bad: map[string]bool{},
-		authTypes: map[Source]authType{}, target: section.holder(r.config, name)}
+		authTypes: map[Source]authType{}, cloudsLines: map[string]yamlLines{}, target: section.holder(r.config, name)}
 	r.blocks = append(r.blocks, b)
 	return b
 }
@@ -338,9 +332,6 @@ func (b *block) problem(key string, severity Severity, message, advice string) P
 		p.File, p.Line, p.Excerpt = v.origin.Name, v.origin.Line, v.excerpt
 		if v.origin.Kind == FromSettings {
 			p.File, p.Line = "", b.line
-		}
-		if severity == Error && v.hasWindowsLineEnd() {
-			p.Advice = convertLineEnds
 		}
 		if v.hidden { // the message may quote it
 			p.Message, p.Advice = "the multi-line value is not valid", "write it on one line, in double quotes"

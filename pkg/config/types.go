@@ -65,6 +65,13 @@ type Route struct {
 	OnLink bool
 }
 
+// WithClusterCIDRAllowed returns the settings that apply with the flag --allow-cluster-cidr, whatever cloud.conf has.
+// OnLink is cleared, because on-link routes lead only to the nodes' pod CIDRs.
+func (r Route) WithClusterCIDRAllowed() Route {
+	r.Present, r.AddressPairsOnly, r.AllowClusterCIDR, r.OnLink = true, true, true, false
+	return r
+}
+
 // UsesOnLink reports whether on-link routes are the only way to the pods.
 func (r Route) UsesOnLink() bool { return r.OnLink && r.AddressPairsOnly }
 
@@ -86,6 +93,7 @@ type LoadBalancer struct {
 	MonitorMaxRetries, MonitorMaxRetriesDown            int
 	ManageSecurityGroups, InternalLB                    bool
 	NodeSelector                                        string
+	MaxMemberNodes                                      int
 	CascadeDelete, DisableAutoReplace                   bool
 	FlavorID, AvailabilityZone                          string
 	MaxSharedLB                                         int

@@ -150,25 +150,14 @@ func (i *Instances) warnDeletionHeld(ctx context.Context, node *v1.Node, count s
 	if count.looksLikeOtherProject() {
 		i.recordEvent(ctx, node, eventDeletionHeld,
 			"None of the servers of %d nodes is in the project, but %d of these nodes are Ready, so no node is "+
-				"removed. Check that cloud.conf names the cluster's project and region. If the server was deleted, %s.",
-			count.known, count.missingButReady, removalAdvice(node))
+				"removed. Check that cloud.conf names the cluster's project and region. See %s.",
+			count.known, count.missingButReady, ManualDeletionHeld)
 		return
 	}
 	i.recordEvent(ctx, node, eventDeletionHeld,
 		"The servers of %d of %d nodes are missing at once, which exceeds the limit of %d, so no node is "+
-			"removed. If they were deleted, raise --node-deletion-brake (currently %d%%), or %s.",
-		count.missing, count.known, count.limit(), count.percent, removalAdvice(node))
-}
-
-// removalAdvice returns the commands with which an operator removes the Node of a deleted server. The out-of-service
-// taint comes first, because it releases volumes only while the Node exists.
-func removalAdvice(node *v1.Node) string {
-	remove := "run kubectl delete node " + node.Name
-	if len(node.Status.VolumesAttached) == 0 {
-		return remove
-	}
-	return "run kubectl taint nodes " + node.Name + " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute, " +
-		"wait until kubectl get volumeattachments no longer lists the node, and then " + remove
+			"removed. The limit follows from --node-deletion-brake (currently %d%%). The servers may still be running. See %s.",
+		count.missing, count.known, count.limit(), count.percent, ManualDeletionHeld)
 }
 
 // forgetDeletedNodes drops the cached data of deleted Nodes and the expired results of server lookups, at most once in
@@ -196,6 +185,7 @@ func (i *Instances) forgetDeletedNodes() {
 	defer i.mu.Unlock()
 	maps.DeleteFunc(i.matchedServers, func(key, _ string) bool { return !existing[key] })
 	maps.DeleteFunc(i.zones, func(key, _ string) bool { return !existing[key] })
+	maps.DeleteFunc(i.formerVolumeZones, func(key, _ string) bool { return !existing[key] })
 	maps.DeleteFunc(i.notFound, func(key string, _ notFoundStreak) bool { return !existing[key] })
 	maps.DeleteFunc(i.unmanaged, func(key string, _ bool) bool { return !existing[key] })
 	maps.DeleteFunc(i.subports, func(key string, _ []nic) bool { return !existing[key] })

@@ -9,8 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// The out-of-service taint releases volumes only while the Node exists, so the event must name it before the deletion.
-func TestBrake_AdviceReleasesVolumes(t *testing.T) {
+// The brake holds because the servers may still be running, so the event must not suggest removing their Nodes.
+func TestBrake_EventSuggestsNoCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisks(t)
 		for n := range 5 {
@@ -24,8 +24,8 @@ func TestBrake_AdviceReleasesVolumes(t *testing.T) {
 			t.Fatalf("removed %v with the events %v, want four held nodes", got, d.events)
 		}
 		for _, event := range d.events {
-			if before, _, deletes := strings.Cut(event, "kubectl delete node"); deletes && !strings.Contains(before, "out-of-service") {
-				t.Fatalf("the event advises deleting a Node with volumes, without the taint: %s", event)
+			if strings.Contains(event, "kubectl") || !strings.Contains(event, "#nodedeletionheld") {
+				t.Fatalf("got %q, want the section of the manual and no command", event)
 			}
 		}
 	})

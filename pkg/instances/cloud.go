@@ -46,9 +46,6 @@ type Server struct {
 	Metadata  map[string]string
 }
 
-// Port is a Neutron port.
-type Port = neutron.Port
-
 // Cloud is the part of the OpenStack API that this package needs. Its errors can be classified with errors.Is and the
 // errors of internal/cloud.
 type Cloud interface {
@@ -60,7 +57,10 @@ type Cloud interface {
 	Server(ctx context.Context, id string) (Server, error)
 	// Ports returns at least the ports of the servers in Instances.ServerIDs. They come from a list that is shared with
 	// the route controller and is at most maxAge old.
-	Ports(ctx context.Context, maxAge time.Duration) ([]Port, error)
+	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
+	// NetworkNames returns the names of the given networks, keyed by ID. It omits networks that the project cannot see,
+	// and makes one API call for every 50 IDs.
+	NetworkNames(ctx context.Context, ids []string) (map[string]string, error)
 	// Readable checks with one small request that the project can be read. A 404 for a server is trusted only if Readable
 	// returns nil.
 	Readable(ctx context.Context) error

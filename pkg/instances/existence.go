@@ -111,8 +111,8 @@ func (i *Instances) keepNodeOfReplacedServer(ctx context.Context, node *v1.Node,
 func (i *Instances) warnIfServerReplaced(ctx context.Context, node *v1.Node, server *Server) {
 	if named := i.knownServerID(node); node.Spec.ProviderID != "" && named != server.ID {
 		i.recordEvent(ctx, node, eventReplaced,
-			"This node runs on server %s, but its provider ID names its previous server %s. Drain the node, wait until its volumes are detached, run kubectl delete node %s, delete its remaining pods, remove /etc/cni/net.d/10-containerd-net.conflist on the machine, then restart its kubelet.",
-			server.ID, named, node.Name)
+			"This node runs on server %s, but its provider ID names its previous server %s. The provider ID changes only if the node registers again. See %s.",
+			server.ID, named, ManualRegisterAgain)
 	}
 }
 

@@ -58,7 +58,7 @@ func (f *failover) observe(ctx context.Context, node *v1.Node, server *Server) e
 		if decision == failoverHold {
 			f.recordEvent(ctx, node, eventFailoverHeld,
 				"The server is shut off, but fewer than half of the workers are schedulable and have kept running since then, so its pods are not moved. "+
-					"Start the server, or run kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute.", node.Name)
+					"Start the server, or %s.", releaseVolumesRepair(node).Clause(repairTarget(node)))
 		}
 		if decision != failoverTaint {
 			f.postpone(node)

@@ -2,7 +2,6 @@ package instances
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -10,16 +9,6 @@ import (
 	"underlay/internal/nodeidentity"
 	"underlay/internal/nodestate"
 )
-
-// controlPlaneRoles are the roles that kubeadm, k3s and RKE give to control plane nodes.
-var controlPlaneRoles = []string{"control-plane", "controlplane", "master", "etcd"}
-
-func isControlPlane(node *v1.Node) bool {
-	return slices.ContainsFunc(controlPlaneRoles, func(role string) bool {
-		_, found := node.Labels["node-role.kubernetes.io/"+role]
-		return found
-	})
-}
 
 // stoppedNode is a Node whose server is powered off.
 type stoppedNode struct {
@@ -59,7 +48,7 @@ func (s stoppedNode) countsAsWorker(other *v1.Node) bool {
 	if other.CreationTimestamp.After(readinessChangeTime(s.node)) {
 		return false
 	}
-	return isControlPlane(s.node) || !isControlPlane(other)
+	return nodestate.ControlPlane(s.node) || !nodestate.ControlPlane(other)
 }
 
 // keptRunning reports whether the other Node has been running ever since this one stopped.

@@ -9,7 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/internal/label"
+	"underlay/internal/cloud"
 	"underlay/internal/nodeidentity"
 	"underlay/internal/nodestate"
 )
@@ -34,7 +34,7 @@ func (i *Instances) checkManaged(node *v1.Node) error {
 		return nil
 	}
 	// If the provider ID has no region, because the Node is new or has a legacy provider ID, the region label decides.
-	if region := node.Labels[v1.LabelTopologyRegion]; region != "" && region != label.Value(i.Region) {
+	if region := node.Labels[v1.LabelTopologyRegion]; region != "" && region != cloud.LabelValue(i.Region) {
 		return fmt.Errorf("region %q by its label, expected %q: %w", region, i.Region, errOtherRegion)
 	}
 	return nil

@@ -4,6 +4,9 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
 )
 
 // serverIndex indexes one list of servers by the identifiers that a Node has. Its pointers refer to the shared server
@@ -73,12 +76,7 @@ func (i *serverIndex) hasAny(ids []string) bool { return slices.ContainsFunc(ids
 
 // portIndex indexes one list of ports, to find the ports that have a server's addresses.
 type portIndex struct {
-	// byDevice has the ports that are attached to a server, keyed by the server's ID.
-	byDevice map[string][]Port
-	// byTrunk has the subports of a trunk, keyed by the ID of its parent port.
-	byTrunk map[string][]Port
-	// byNetwork has the same ports as byDevice, keyed by network ID.
-	byNetwork map[string][]Port
+	*neutron.PortIndex
 	// networkNames has the names of the subports' networks, keyed by ID. It lacks the networks whose names were not read
 	// from Neutron.
 	networkNames map[string]string
@@ -87,27 +85,22 @@ type portIndex struct {
 	queriedServerIDs []string
 }
 
-func indexPorts(ports []Port) *portIndex {
-	x := &portIndex{byDevice: map[string][]Port{}, byTrunk: map[string][]Port{}, byNetwork: map[string][]Port{}}
-	for _, p := range ports {
-		switch {
-		case p.TrunkParent != "":
-			x.byTrunk[p.TrunkParent] = append(x.byTrunk[p.TrunkParent], p)
-		case p.DeviceID != "":
-			x.byDevice[p.DeviceID] = append(x.byDevice[p.DeviceID], p)
-			x.byNetwork[p.NetworkID] = append(x.byNetwork[p.NetworkID], p)
-		}
-	}
-	return x
+func indexPorts(ports []neutron.Port) *portIndex {
+	return &portIndex{PortIndex: neutron.IndexPorts(ports)}
+}
+
+// ofServer returns the ports that are attached to a server, without the subports of their trunks.
+func (i *portIndex) ofServer(id string) []*neutron.Port {
+	return lists.Filter(i.OfDevice(id), func(port *neutron.Port) bool { return port.TrunkParent == "" })
 }
 
 // nics returns the interfaces of a server: its ports, each followed by the subports of its trunk. servers is used to
 // look up network names of subports.
 func (i *portIndex) nics(server *Server, servers *serverIndex) []nic {
 	var result []nic
-	for _, port := range i.byDevice[server.ID] {
+	for _, port := range i.ofServer(server.ID) {
 		result = append(result, nic{network: novaNetworkName(port, server), active: port.Active, fixedIPs: port.Addresses()})
-		for _, sub := range i.byTrunk[port.ID] {
+		for _, sub := range i.SubportsOf(port.ID) {
 			result = append(result, nic{network: i.networkName(sub, servers), active: sub.Active, fixedIPs: sub.Addresses()})
 		}
 	}
@@ -116,18 +109,18 @@ func (i *portIndex) nics(server *Server, servers *serverIndex) []nic {
 
 // hasSubports reports whether the server has a trunk with subports.
 func (i *portIndex) hasSubports(server *Server) bool {
-	return slices.ContainsFunc(i.byDevice[server.ID], func(port Port) bool { return len(i.byTrunk[port.ID]) > 0 })
+	return slices.ContainsFunc(i.ofServer(server.ID), func(port *neutron.Port) bool { return len(i.SubportsOf(port.ID)) > 0 })
 }
 
 // networkName returns the name of a subport's network, or "" if it is unknown. A Neutron port has only the network's
 // ID, and Nova's address map omits subports. If the name was not read from Neutron, it is therefore taken from the
 // address map of any server that has a regular port on that network.
-func (i *portIndex) networkName(sub Port, servers *serverIndex) string {
+func (i *portIndex) networkName(sub *neutron.Port, servers *serverIndex) string {
 	if name := i.networkNames[sub.NetworkID]; name != "" {
 		return name
 	}
-	for _, p := range i.byNetwork[sub.NetworkID] {
-		if owner := servers.byID[p.DeviceID]; owner != nil {
+	for _, p := range i.OnNetwork(sub.NetworkID) {
+		if owner := servers.byID[p.DeviceID]; owner != nil && p.TrunkParent == "" {
 			if name := novaNetworkName(p, owner); name != "" {
 				return name
 			}
@@ -137,7 +130,7 @@ func (i *portIndex) networkName(sub Port, servers *serverIndex) string {
 }
 
 // novaNetworkName returns the network name under which Nova lists one of the port's addresses.
-func novaNetworkName(p Port, owner *Server) string {
+func novaNetworkName(p *neutron.Port, owner *Server) string {
 	for _, a := range owner.Addresses {
 		if !a.Floating && slices.Contains(p.Addresses(), a.Address) {
 			return a.Network

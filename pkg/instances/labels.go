@@ -8,26 +8,21 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/label"
+	"underlay/internal/cloud"
 	"underlay/internal/nodestate"
 )
-
-// HostLabel is the Node label that identifies the physical host of the Node's server, so that Pods can be spread across
-// hosts. Its value is Nova's host ID, a hash that all servers of a project on one host share.
-// openstack-cloud-controller-manager sets the same label.
-const HostLabel = "topology.openstack.org/host-id"
 
 // serverZoneLabel records the zone in which the Node's server was last seen. A Node gets it only if its other labels
 // would not reveal a move to another zone, that is, if an operator has set its zone label or its server has no host ID.
 // Other Nodes do not get it, because the Cluster Autoscaler does not balance node groups that differ in a label.
 const serverZoneLabel = "topology.openstack.org/server-zone"
 
-// hostLabels returns the HostLabel for a new Node, or nil while the server is not on a host.
+// hostLabels returns the nodestate.HostLabel for a new Node, or nil while the server is not on a host.
 func hostLabels(server *Server) map[string]string {
 	if server.HostID == "" {
 		return nil
 	}
-	return map[string]string{HostLabel: label.Value(server.HostID)}
+	return map[string]string{nodestate.HostLabel: cloud.LabelValue(server.HostID)}
 }
 
 // outdatedLabels returns the new values of the labels that no longer describe the Node's server. The framework sets
@@ -38,7 +33,7 @@ func hostLabels(server *Server) map[string]string {
 // openstack-cloud-controller-manager writes the flavor's ID there in that case, and Pods may select the Node by it.
 func (i *Instances) outdatedLabels(ctx context.Context, node *v1.Node, server *Server) map[string]string {
 	desired := i.desiredZoneLabels(ctx, node, server)
-	desired[HostLabel] = label.Value(server.HostID)
+	desired[nodestate.HostLabel] = cloud.LabelValue(server.HostID)
 	for _, key := range []string{v1.LabelInstanceType, v1.LabelInstanceTypeStable} {
 		if labelIsOutdated(node, key, server.FlavorName) {
 			desired[key] = server.FlavorName
@@ -53,7 +48,7 @@ func (i *Instances) outdatedLabels(ctx context.Context, node *v1.Node, server *S
 func labelIsOutdated(node *v1.Node, key, value string) bool {
 	current, has := node.Labels[key]
 	differs := has && current != value
-	valid := value != "" && value == label.Value(value)
+	valid := value != "" && value == cloud.LabelValue(value)
 	return differs && valid
 }
 
@@ -61,8 +56,8 @@ func labelIsOutdated(node *v1.Node, key, value string) bool {
 // zone, because an operator may have set them, for example to spread Pods across racks.
 func (i *Instances) desiredZoneLabels(ctx context.Context, node *v1.Node, server *Server) map[string]string {
 	desired := map[string]string{}
-	if server.HostID == "" && node.Labels[HostLabel] != "" {
-		return desired // the server is shelved, and its next host determines the zone
+	if isOffHost(node, server) {
+		return desired // its next host determines the zone
 	}
 	for _, key := range []string{v1.LabelFailureDomainBetaZone, v1.LabelTopologyZone} {
 		if labelIsOutdated(node, key, server.Zone) {
@@ -75,9 +70,14 @@ func (i *Instances) desiredZoneLabels(ctx context.Context, node *v1.Node, server
 		clear(desired)
 	}
 	if keepCustom || zoneRecorded || server.HostID == "" {
-		desired[serverZoneLabel] = label.Value(server.Zone)
+		desired[serverZoneLabel] = cloud.LabelValue(server.Zone)
 	}
 	return desired
+}
+
+// isOffHost reports whether the Node's server has left its host, as a shelved server does.
+func isOffHost(node *v1.Node, server *Server) bool {
+	return server.HostID == "" && node.Labels[nodestate.HostLabel] != ""
 }
 
 // zoneLabelIsCustom reports whether a zone label that differs from the server's zone was set by an operator, as opposed
@@ -109,8 +109,8 @@ func mayHaveChangedZone(node *v1.Node, server *Server) bool {
 	switch {
 	case node.Labels[serverZoneLabel] != "":
 		return labelIsOutdated(node, serverZoneLabel, server.Zone)
-	case node.Labels[HostLabel] != "":
-		return labelIsOutdated(node, HostLabel, server.HostID)
+	case node.Labels[nodestate.HostLabel] != "":
+		return labelIsOutdated(node, nodestate.HostLabel, server.HostID)
 	default:
 		return labelIsOutdated(node, v1.LabelInstanceTypeStable, server.FlavorName)
 	}
@@ -136,20 +136,21 @@ func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Serve
 	if nodestate.Uninitialized(node) {
 		return
 	}
-	if outdated := i.outdatedLabels(ctx, node, server); len(outdated) > 0 {
+	outdated := i.outdatedLabels(ctx, node, server)
+	i.warnIfVolumeZoneOutdated(ctx, node, server, outdated)
+	if len(outdated) > 0 {
 		// serverZoneLabel is written once, when a zone label first counts as the operator's. That may be a wrong guess.
 		zoneKept := outdated[serverZoneLabel] != "" && outdated[v1.LabelTopologyZone] == "" && labelIsOutdated(node, v1.LabelTopologyZone, server.Zone)
 		if err := i.writer.SetLabels(ctx, node, outdated); err != nil {
-			if i.events.Due(node, HostLabel, "") {
+			if i.events.Due(node, nodestate.HostLabel, "") {
 				klog.FromContext(ctx).Error(err, "Cannot update the node's labels from its server", "node", node.Name, "labels", outdated)
 			}
 			return
 		}
 		klog.FromContext(ctx).V(2).Info("Updated the node's labels from its server", "node", node.Name, "labels", outdated)
 		if zoneKept {
-			i.recordEvent(ctx, node, eventZoneLabelKept, "The zone label %s is kept, although the server is in zone %s. If you did not set the label, run: "+
-				"kubectl label node %s --overwrite %s=%[2]s %[5]s=%[2]s",
-				node.Labels[v1.LabelTopologyZone], server.Zone, node.Name, v1.LabelFailureDomainBetaZone, v1.LabelTopologyZone)
+			i.recordEvent(ctx, node, eventZoneLabelKept, "The zone label %s is kept, although the server is in zone %s. If you did not set the label, see %s.",
+				node.Labels[v1.LabelTopologyZone], server.Zone, ManualZoneLabels)
 		}
 	}
 	i.mu.Lock()

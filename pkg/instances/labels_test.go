@@ -11,7 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/pkg/instances"
+	"underlay/internal/nodestate"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -53,26 +53,26 @@ func TestLabels_HostChanges(t *testing.T) {
 		s, node := d.joined("n1")
 		refresh := func() string {
 			time.Sleep(5 * time.Minute)
-			return d.describe(node).AdditionalLabels[instances.HostLabel]
+			return d.describe(node).AdditionalLabels[nodestate.HostLabel]
 		}
 		first := refresh()
-		if first == "" || node.Labels[instances.HostLabel] != first || d.writes != 1 {
-			t.Errorf("label %q after %d writes, want %q after one", node.Labels[instances.HostLabel], d.writes, first)
+		if first == "" || node.Labels[nodestate.HostLabel] != first || d.writes != 1 {
+			t.Errorf("label %q after %d writes, want %q after one", node.Labels[nodestate.HostLabel], d.writes, first)
 		}
 		refresh()
 		d.cloud.MoveServer(s.ID, "another-host")
 		d.refuse = errors.New("the API server is away")
 		second := refresh()
-		if second == first || node.Labels[instances.HostLabel] != first || d.logged("Cannot update the node's labels") != 1 {
-			t.Errorf("moved, and cannot be written: label %q, log %v", node.Labels[instances.HostLabel], d.log)
+		if second == first || node.Labels[nodestate.HostLabel] != first || d.logged("Cannot update the node's labels") != 1 {
+			t.Errorf("moved, and cannot be written: label %q, log %v", node.Labels[nodestate.HostLabel], d.log)
 		}
 		d.refuse = nil
 		refresh()
-		if node.Labels[instances.HostLabel] != second || d.writes != 3 {
-			t.Errorf("label %q after %d writes, want %q after three", node.Labels[instances.HostLabel], d.writes, second)
+		if node.Labels[nodestate.HostLabel] != second || d.writes != 3 {
+			t.Errorf("label %q after %d writes, want %q after three", node.Labels[nodestate.HostLabel], d.writes, second)
 		}
 		fresh := d.node("fresh", providerID("openstack:///"+s.ID), tainted)
-		if got := d.describe(fresh).AdditionalLabels[instances.HostLabel]; got != second || d.writes != 3 {
+		if got := d.describe(fresh).AdditionalLabels[nodestate.HostLabel]; got != second || d.writes != 3 {
 			t.Errorf("a new node: label %q, %d writes; want %q from the framework", got, d.writes, second)
 		}
 	})
@@ -90,7 +90,7 @@ func (d *disks) addZonedNode(name string) *zonedNode {
 	z := &zonedNode{disks: d}
 	z.server, z.node = d.joined(name)
 	z.setZone("nova")
-	z.node.Labels[instances.HostLabel] = hostID(d, z.node)
+	z.node.Labels[nodestate.HostLabel] = hostID(d, z.node)
 	return z
 }
 
@@ -98,7 +98,7 @@ func hostID(d *disks, node *v1.Node) string {
 	time.Sleep(10 * time.Minute)
 	uninitialized := node.DeepCopy()
 	tainted(uninitialized)
-	return d.describe(uninitialized).AdditionalLabels[instances.HostLabel]
+	return d.describe(uninitialized).AdditionalLabels[nodestate.HostLabel]
 }
 
 func (z *zonedNode) setZone(zone string) {
@@ -140,7 +140,7 @@ func TestLabels_OperatorsZoneStaysUntilServerChangesZone(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				z := newDisks(t).addZonedNode("n1")
 				if !c.hasHostLabel {
-					delete(z.node.Labels, instances.HostLabel)
+					delete(z.node.Labels, nodestate.HostLabel)
 					z.move("nova", c.hosts[0])
 				}
 				z.setZone("rack-a")
@@ -169,7 +169,7 @@ func TestLabels_ZoneFollowsServer(t *testing.T) {
 			z.move("east", "second")
 		},
 		"without host IDs": func(t *testing.T, z *zonedNode) {
-			delete(z.node.Labels, instances.HostLabel)
+			delete(z.node.Labels, nodestate.HostLabel)
 			z.move("nova", "")
 			z.wantZone(t, "before the move", "nova")
 			z.move("east", "")
@@ -237,7 +237,7 @@ func TestLabels_KeptZoneIsReportedOnce(t *testing.T) {
 		reports := func() []string {
 			return slices.DeleteFunc(slices.Clone(z.events), func(e string) bool { return !strings.Contains(e, "NodeZoneLabelKept") })
 		}
-		delete(z.node.Labels, instances.HostLabel)
+		delete(z.node.Labels, nodestate.HostLabel)
 		z.move("nova", "")
 		z.wantZone(t, "without a host ID", "nova")
 		delete(z.node.Labels, "topology.openstack.org/server-zone")
@@ -247,12 +247,12 @@ func TestLabels_KeptZoneIsReportedOnce(t *testing.T) {
 		z.wantZone(t, "after the host has joined a zone", "nova")
 		z.move("east", "third")
 		z.wantZone(t, "after a migration within that zone", "nova")
-		const command = "kubectl label node n1 --overwrite failure-domain.beta.kubernetes.io/zone=east topology.kubernetes.io/zone=east"
-		if got := reports(); len(got) != 1 || !strings.Contains(got[0], command) {
-			t.Fatalf("got the events %q, want one with %q", got, command)
+		const section = "#a-zone-label-is-outdated"
+		if got := reports(); len(got) != 1 || !strings.Contains(got[0], section) {
+			t.Fatalf("got the events %q, want one with %q", got, section)
 		}
 		z.setZone("east")
-		z.wantZone(t, "after the command", "east")
+		z.wantZone(t, "after the correction", "east")
 		z.move("west", "second")
 		z.wantZone(t, "after a move to another zone", "west")
 		if got := reports(); len(got) != 1 {

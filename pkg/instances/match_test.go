@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/neutron"
-	"underlay/internal/nodeidentity/identitytest"
+	"underlay/internal/testing/identitytest"
 )
 
 const uuidA = "3f1c8a52-90ab-4c0d-8e11-0123456789ab"
@@ -114,7 +114,7 @@ func systemNode(name, uuid string) v1.Node {
 func TestNICs_IncludeTrunkSubports(t *testing.T) {
 	server := Server{ID: "s1", Addresses: []Address{fixed("trunk", "10.0.0.7")}}
 	direct := Server{ID: "s2", Addresses: []Address{fixed("vlan", "10.50.0.9")}}
-	ports := indexPorts([]Port{
+	ports := indexPorts([]neutron.Port{
 		{ID: "p3", DeviceID: "s2", NetworkID: "net-vlan", Active: true, FixedIPs: []neutron.FixedIP{{Address: "10.50.0.9"}}},
 		{ID: "p2", TrunkParent: "p1", NetworkID: "net-vlan", Active: true, FixedIPs: []neutron.FixedIP{{Address: "10.50.0.7"}}},
 		{ID: "p4", TrunkParent: "p1", NetworkID: "net-unseen", Active: true, FixedIPs: []neutron.FixedIP{{Address: "10.60.0.7"}}},

@@ -14,7 +14,6 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
-	"underlay/internal/label"
 	"underlay/internal/nodeidentity"
 	"underlay/internal/nodestate"
 	"underlay/internal/poll"
@@ -191,7 +190,7 @@ func (i *Instances) metadataInUnreachableCell(node *v1.Node, server *Server) (*c
 // nics returns the server's interfaces from a port list at most maxAge old.
 func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Duration) ([]nic, error) {
 	ports, err := i.ports.Get(ctx, maxAge)
-	if err == nil && len(ports.byDevice[server.ID]) == 0 && !slices.Contains(ports.queriedServerIDs, server.ID) {
+	if err == nil && len(ports.ofServer(server.ID)) == 0 && !slices.Contains(ports.queriedServerIDs, server.ID) {
 		ports, err = i.ports.Get(ctx, 0)
 	}
 	if err != nil {
@@ -229,10 +228,10 @@ func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Se
 	klog.FromContext(ctx).V(4).Info("Resolved node metadata", "node", node.Name, "server", server.ID, "addresses", addrs)
 	return &cloudprovider.InstanceMetadata{
 		ProviderID:       i.providerID(server),
-		InstanceType:     label.Value(server.FlavorName),
+		InstanceType:     cloud.LabelValue(server.FlavorName),
 		NodeAddresses:    addrs,
-		Zone:             label.Value(server.Zone),
-		Region:           label.Value(i.Region),
+		Zone:             cloud.LabelValue(server.Zone),
+		Region:           cloud.LabelValue(i.Region),
 		AdditionalLabels: hostLabels(server),
 	}, nil
 }

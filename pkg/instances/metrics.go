@@ -6,8 +6,8 @@ import (
 	"k8s.io/component-base/metrics"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"underlay/internal/nodemetrics"
 	"underlay/internal/telemetry"
+	"underlay/pkg/instances/nodemetrics"
 )
 
 // Metrics lists all metrics of this package.

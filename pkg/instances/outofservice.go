@@ -17,8 +17,8 @@ import (
 )
 
 // OutOfServiceValue is the value of the taint node.kubernetes.io/out-of-service when this package, and not an operator,
-// has set it. The value is also used for a server that is only shut off. The reason is that Underlay 0.4.0 removes only
-// a taint with this value, so any other taint would remain after a rollback to that version.
+// has set it. The value is also used for a server that is only shut off, because it is documented and users
+// select on it.
 const OutOfServiceValue = "server-deleted"
 
 // detachTimeout is the longest time that the Node of a deleted server is kept so that its volumes can be detached. The

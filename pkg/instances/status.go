@@ -1,7 +1,7 @@
 package instances
 
 import (
-	"underlay/internal/hypervisor"
+	"underlay/internal/cloud"
 	"underlay/internal/nodestate"
 )
 
@@ -29,7 +29,7 @@ const (
 func isPoweredOff(s *Server) bool {
 	stopped := s.Status == statusShutoff && s.VMState == vmStopped && s.PowerState == powerShutdown
 	idle := s.TaskState != nil && *s.TaskState == "" && !s.Updated.IsZero()
-	return stopped && idle && !hypervisor.IsDown(s.HostStatus)
+	return stopped && idle && !cloud.IsHostDown(s.HostStatus)
 }
 
 // isStoppedOrStopping reports whether the server is shut down, or Nova was asked to stop it.

@@ -7,35 +7,27 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/neutron"
 	"underlay/internal/nodestate"
 )
 
 // Nova lists neither the addresses of a trunk's subports nor the names of their networks, so both must come from
 // Neutron.
 
-// NetworkNamer is an optional interface of a Cloud. If the Cloud does not implement it, the name of a subport's network
-// is known only if some server has a regular port on that network.
-type NetworkNamer interface {
-	// NetworkNames returns the names of the given networks, keyed by ID. It omits networks that the project cannot see,
-	// and makes one API call for every 50 IDs.
-	NetworkNames(ctx context.Context, ids []string) (map[string]string, error)
-}
-
 // readSubportNetworkNames reads the names of the subports' networks, keyed by ID, if [Networking] selects addresses by
 // network name. After a failure it returns no names, and Nodes then keep the subport addresses in their status.
-func (i *Instances) readSubportNetworkNames(ctx context.Context, ports []Port) map[string]string {
+func (i *Instances) readSubportNetworkNames(ctx context.Context, ports []neutron.Port) map[string]string {
 	var ids []string
 	for n := range ports {
 		if ports[n].TrunkParent != "" {
 			ids = append(ids, ports[n].NetworkID)
 		}
 	}
-	namer, ok := i.cloud.(NetworkNamer)
-	if !ok || len(ids) == 0 || !i.addressSelector.selectsByNetworkName() {
+	if len(ids) == 0 || !i.addressSelector.selectsByNetworkName() {
 		return nil
 	}
 	slices.Sort(ids)
-	names, err := namer.NetworkNames(ctx, slices.Compact(ids))
+	names, err := i.cloud.NetworkNames(ctx, slices.Compact(ids))
 	if err != nil {
 		klog.FromContext(ctx).Error(err, "Cannot read the names of the networks of trunk subports")
 	}

@@ -52,7 +52,7 @@ func TestReplacedServer_Metadata(t *testing.T) {
 			t.Errorf("addresses = %s, want %s", got, want)
 		}
 		events := strings.Join(d.events, "\n")
-		for _, part := range []string{"NodeServerReplaced db-1", before.ID, now.ID, "kubectl delete node db-1"} {
+		for _, part := range []string{"NodeServerReplaced db-1", before.ID, now.ID, "#register-a-node-again"} {
 			if !strings.Contains(events, part) {
 				t.Errorf("events %q lack %q", events, part)
 			}

@@ -45,9 +45,9 @@ func TestLateAddress_StaysWithoutEffect(t *testing.T) {
 				if got := w.floatingIP("web").Address; got != used || w.shows("web") != used {
 					t.Errorf("the VIP has %s and the Service shows %s, want %s", got, w.shows("web"), used)
 				}
-				command := "kubectl annotate service --overwrite -n shop web " + prefix + "load-balancer-ip=" + asked
-				if events := strings.Join(p.said(), "\n"); !strings.Contains(events, command) {
-					t.Errorf("no event has %q:\n%s", command, events)
+				want := "requests " + asked + ", but the Service was migrated with " + used
+				if events := strings.Join(p.said(), "\n"); !strings.Contains(events, want) {
+					t.Errorf("no event has %q:\n%s", want, events)
 				}
 			})
 		})

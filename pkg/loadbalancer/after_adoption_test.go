@@ -3,7 +3,6 @@ package loadbalancer_test
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"testing"
 	"time"
 
@@ -59,7 +58,7 @@ func (f *fixture) wantPort(service string, port int, want string) {
 func TestAdopted_NotesAreTold(t *testing.T) {
 	adoptedLife(t, tuneByHand, func(t *testing.T, w *fixture, p *process) {
 		events := p.said()
-		if got := containing(slices.Clone(events), "connection-limit=77 (TCP/80); lb-method=LEAST_CONNECTIONS (TCP/80)"); len(got) != 1 {
+		if got := containing(events, "connection-limit=77 (TCP/80); lb-method=LEAST_CONNECTIONS (TCP/80)"); len(got) != 1 {
 			t.Errorf("got %q, want one event with the settings", events)
 		}
 		if got := containing(containing(events, "Warning ManualSettingKept"), "198.51.100.0/24"); len(got) != 1 {

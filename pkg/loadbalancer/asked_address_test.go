@@ -126,7 +126,7 @@ func TestRequestedAddress_UsedByAnotherService(t *testing.T) {
 				address, id := w.shows("web"), w.balancer("web").ID
 				w.service("dns", func(s *v1.Service) { kind(s); s.Spec.LoadBalancerIP = address }, udp(53))
 				pass(2 * time.Minute)
-				w.wantCondition("dns", "False Failed", "in use by Service shop/web")
+				w.wantCondition("dns", "False Failed", "in use by Service shop/web; choose another address or, to share that Service's load balancer, use other ports")
 				w.wantCondition("dns", "False Failed", idKey+`: "`+id)
 				w.change("dns", annotate("load-balancer-id", id))
 				pass(2 * time.Minute)
@@ -157,7 +157,7 @@ func TestRequestedAddress_AfterLossOfCluster(t *testing.T) {
 			defer w.start().end()
 			w.service("web", func(s *v1.Service) { s.Annotations = lost.get("web").Annotations })
 			pass(time.Hour)
-			w.wantCondition("web", "False Failed", "openstack floating ip unset --port "+address)
+			w.wantCondition("web", "False Failed", "hand-over-to-a-new-cluster.md#get-a-static-ip-back")
 
 			client, _ := w.client()
 			if _, err := client.UpdateFloatingIP(t.Context(), w.cloud.FloatingIPs()[0].ID, &tree.VIP{}, description); err != nil {

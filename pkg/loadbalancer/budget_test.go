@@ -36,6 +36,7 @@ func TestBudgets(t *testing.T) {
 				process := w.start()
 				w.service("before", nil)
 				w.settle(time.Minute)
+				pass(time.Minute) // The next resync reads it again.
 
 				w.cloud.ResetCalls()
 				w.service("web", nil, ports(p)...)

@@ -79,6 +79,7 @@ type Controller struct {
 	serviceWorkers    *workerCounter
 	services          serviceLister
 	states            stateStore
+	unready           unreadyServices
 	addressConflicts  addressConflictState
 	certificateCensus certificates.Census
 	certificateLister certificateLister
@@ -143,6 +144,9 @@ func (c *Controller) newReadinessGates(api cloudapi.Cloud) *readiness.Gates {
 		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,
 		Services: func() []*v1.Service {
 			return slices.DeleteFunc(slices.Clone(c.listServices()), func(s *v1.Service) bool { return !assign.Wants(s) || !spec.UsesPodMembers(s) })
+		},
+		Omitted: func(service *v1.Service, pod string) bool {
+			return c.states.summary(keyOf(service)).selection.OmittedPods.Has(pod)
 		},
 		Members: func(ctx context.Context, service *v1.Service) (map[string][]tree.Member, error) {
 			known := c.states.summary(keyOf(service))

@@ -304,7 +304,7 @@ func TestRepair_AdviceIsSafe(t *testing.T) {
 				defer p.end()
 				pass(10 * time.Minute)
 				events := strings.Join(slices.Concat(p.said(), w.told()), "\n")
-				if advised := strings.Contains(events, prefix+"replace="+id); advised != (tt.against == "") || !strings.Contains(events, tt.against) {
+				if advised := strings.Contains(events, replacementGuide); advised != (tt.against == "") || !strings.Contains(events, tt.against) {
 					t.Fatalf("want advice to replace it, or else %q, in:\n%s", tt.against, events)
 				}
 				if tt.against == "" {

@@ -19,7 +19,6 @@ import (
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -27,7 +26,7 @@ const deleteRule = "DELETE /v2.0/security-group-rules/*"
 
 var (
 	managedGroups = configured("manage-security-groups=true")
-	privateEgress = tree.RuleMatch{Direction: neutron.Egress, EtherType: "IPv4", RemotePrefix: "10.0.0.0/8"}
+	privateEgress = neutron.RuleMatch{Direction: neutron.Egress, EtherType: "IPv4", RemotePrefix: "10.0.0.0/8"}
 	publicSSH     = simulator.IngressSpec{From: netip.MustParsePrefix("0.0.0.0/0"), Protocol: "tcp", PortMin: 22, PortMax: 22}
 
 	internetHost = netip.MustParsePrefix("198.51.100.9/32")
@@ -37,7 +36,7 @@ var (
 )
 
 // setOwnGroup replaces the groups of a port with a new one that has only these rules.
-func (f *fixture) setOwnGroup(portID string, stateless bool, rules ...tree.RuleMatch) {
+func (f *fixture) setOwnGroup(portID string, stateless bool, rules ...neutron.RuleMatch) {
 	f.t.Helper()
 	client, _ := f.client()
 	group, err := client.CreateSecurityGroup(f.t.Context(), "restricted", "", stateless)
@@ -59,7 +58,7 @@ func (f *fixture) noError(err error) {
 func (f *fixture) portOfNode(node int) string { return f.servers[nodeName(node)].PortIDs[0] }
 
 // joinRestricted adds a node whose own group has only these rules.
-func (f *fixture) joinRestricted(i int, rules ...tree.RuleMatch) {
+func (f *fixture) joinRestricted(i int, rules ...neutron.RuleMatch) {
 	f.t.Helper()
 	node := f.node(i)
 	f.setOwnGroup(f.portOfNode(i), false, rules...)
@@ -68,16 +67,16 @@ func (f *fixture) joinRestricted(i int, rules ...tree.RuleMatch) {
 
 // nodeFilter returns the combined rules of a node's port. It makes no call to the cloud.
 func (f *fixture) nodeFilter(node int) *neutron.Filter {
-	var rules []tree.Rule
+	var rules []neutron.GroupRule
 	for _, g := range f.cloud.SecurityGroups() {
 		if slices.Contains(f.cloud.Port(f.portOfNode(node)).SecurityGroups, g.ID) {
-			rules = append(rules, lists.Map(g.Rules, func(r simulator.SecurityRuleState) tree.Rule {
-				return tree.Rule{RuleMatch: tree.RuleMatch{Direction: r.Direction, EtherType: r.EtherType, Protocol: r.Protocol,
+			rules = append(rules, lists.Map(g.Rules, func(r simulator.SecurityRuleState) neutron.GroupRule {
+				return neutron.GroupRule{RuleMatch: neutron.RuleMatch{Direction: r.Direction, EtherType: r.EtherType, Protocol: r.Protocol,
 					PortMin: r.PortMin, PortMax: r.PortMax, RemotePrefix: r.RemotePrefix, RemoteGroupID: r.RemoteGroupID}}
 			})...)
 		}
 	}
-	return tree.FilterOf(&tree.SecurityGroup{Rules: rules})
+	return neutron.FilterOf(&neutron.SecurityGroup{Rules: rules})
 }
 
 func (f *fixture) nodeAllows(node int, flow neutron.Flow) bool {
@@ -306,16 +305,16 @@ func (f *fixture) inheritGroup(predecessor string, stateless bool) {
 	ctx := f.t.Context()
 	group, err := client.CreateSecurityGroup(ctx, owner.SecurityGroupName(spec.ServiceOf(f.get("web"))), groupDescription, stateless)
 	f.noError(err)
-	f.noError(client.CreateRules(ctx, group.ID, ruleDescription, lists.Map(f.get("web").Spec.Ports, func(p v1.ServicePort) tree.RuleMatch {
-		return tree.RuleMatch{Direction: neutron.Ingress, EtherType: "IPv4", Protocol: "tcp", PortMin: int(p.NodePort), PortMax: int(p.NodePort), RemotePrefix: fromBalancer.Remote.String()}
+	f.noError(client.CreateRules(ctx, group.ID, ruleDescription, lists.Map(f.get("web").Spec.Ports, func(p v1.ServicePort) neutron.RuleMatch {
+		return neutron.RuleMatch{Direction: neutron.Ingress, EtherType: "IPv4", Protocol: "tcp", PortMin: int(p.NodePort), PortMax: int(p.NodePort), RemotePrefix: fromBalancer.Remote.String()}
 	})))
 	for i := range len(f.servers) {
 		port := f.cloud.Port(f.portOfNode(i))
 		f.noError(client.SetPortGroups(ctx, port.ID, port.Revision, append(port.SecurityGroups, group.ID)))
 	}
 	pass(time.Hour)
-	f.noError(client.CreateRules(ctx, group.ID, "mine", []tree.RuleMatch{privateEgress}))
-	f.noError(client.CreateRules(ctx, group.ID, "", []tree.RuleMatch{{Direction: neutron.Egress, EtherType: "IPv4", Protocol: "udp", PortMin: 40000, PortMax: 40001}}))
+	f.noError(client.CreateRules(ctx, group.ID, "mine", []neutron.RuleMatch{privateEgress}))
+	f.noError(client.CreateRules(ctx, group.ID, "", []neutron.RuleMatch{{Direction: neutron.Egress, EtherType: "IPv4", Protocol: "udp", PortMin: 40000, PortMax: 40001}}))
 	f.cloud.ResetCalls()
 }
 
@@ -356,9 +355,9 @@ func TestInheritedGroup_KeepsRulesThatNodesMayNeed(t *testing.T) {
 		pass(10 * time.Minute)
 		w.expectReadyWithGroup("web")
 		warnings := p.defaultRuleWarnings()
-		command := "openstack security group rule delete " + strings.Join(rules, " ")
-		if len(warnings) != 1 || !strings.HasSuffix(warnings[0], command) || !strings.Contains(warnings[0], "1 Neutron port ("+w.portOfNode(1)) {
-			t.Errorf("got the warnings %q, want one with the restricted port and %q", warnings, command)
+		ids := strings.Join(rules, ", ")
+		if len(warnings) != 1 || !strings.Contains(warnings[0], ids) || !strings.Contains(warnings[0], "1 Neutron port ("+w.portOfNode(1)) {
+			t.Errorf("got the warnings %q, want one with the restricted port and %q", warnings, ids)
 		}
 		w.cloud.ResetCalls()
 		pass(10 * time.Minute)
@@ -420,13 +419,13 @@ func TestInheritedGroup_StaysReadyWithoutPermissionToDeleteRules(t *testing.T) {
 }
 
 func TestInheritedGroup_NewNode(t *testing.T) {
-	nodePorts := tree.RuleMatch{Direction: neutron.Ingress, EtherType: "IPv4", Protocol: "tcp", PortMin: 30000, PortMax: 32767}
+	nodePorts := neutron.RuleMatch{Direction: neutron.Ingress, EtherType: "IPv4", Protocol: "tcp", PortMin: 30000, PortMax: 32767}
 	for name, tc := range map[string]struct {
-		rules     []tree.RuleMatch
+		rules     []neutron.RuleMatch
 		wantGroup bool
 	}{
-		"needs the group":        {[]tree.RuleMatch{privateEgress}, true},
-		"has its NodePorts open": {[]tree.RuleMatch{privateEgress, nodePorts}, false},
+		"needs the group":        {[]neutron.RuleMatch{privateEgress}, true},
+		"has its NodePorts open": {[]neutron.RuleMatch{privateEgress, nodePorts}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/internal/neutron"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
@@ -492,8 +493,8 @@ func TestRulesOfOthersStay(t *testing.T) {
 				group = g.ID
 			}
 		}
-		rule := tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 9100, PortMax: 9200, RemotePrefix: "192.0.2.0/24"}
-		if err := client.CreateRules(t.Context(), group, "metrics", []tree.RuleMatch{rule}); err != nil {
+		rule := neutron.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 9100, PortMax: 9200, RemotePrefix: "192.0.2.0/24"}
+		if err := client.CreateRules(t.Context(), group, "metrics", []neutron.RuleMatch{rule}); err != nil {
 			t.Fatal(err)
 		}
 		w.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(8080)} })

@@ -27,12 +27,13 @@
 //	queue*.go          the work queue
 //	reconcile*.go      the reconcile loop; start with reconcile_ensure.go and reconcile_cleanup.go
 //	observe*.go        reading the actual state, and building the desired state
-//	status_*.go        writes to the Service's status and annotations
+//	status_*.go        writes to the Service's status and annotations, and the detection of changed addresses
 //	events*.go         Kubernetes events
 //	replace*.go        failover and replacement; replace_assess.go decides, and replace.go carries out the decision
 //	address_guard.go   the lock and the final check before an address is attached, detached or released
 //	adoption.go        tagging the load balancers that kubernetes/cloud-provider-openstack created
 //	local_endpoints.go reading the pods of a Service whose members are the nodes with a pod
+//	node_search.go     trying other nodes while no member passes its health checks
 //	stopped_nodes.go   delaying member updates while an amphora may be down together with a node
 //	tls_rollback.go    reverting TLS settings that HAProxy rejects
 //	preview.go         plans without writes, for the CLI
@@ -49,15 +50,15 @@
 //	retry              backoff for failed steps
 //	certificates       TLS Secrets in Barbican
 //	readiness          pod readiness gates
-//	leftovers          the resources of deleted clusters and Services, for underlay cleanup
 //	identity           the cluster ID
 //	signals            the definitions of events and metrics
 //	tree               the data types of Octavia and Neutron resources
 //	cloudapi           the interface to OpenStack
 //	internal/address   whether a floating IP is attached, detached, retained or released (pure)
 //	internal/repair    whether a load balancer is kept, failed over or replaced (pure)
+//	internal/subset    which nodes are members if there are more than the limit (pure)
 //	internal/health    detection of load balancers that are unresponsive or have no traffic
 //	internal/stored    the format of the state that is stored on a Service (pure)
 //
-// docs/how-to/replace-a-load-balancer.md describes the behavior, and docs/developing/design-of-load-balancers.md the rare cases.
+// docs/how-to/update-a-load-balancer.md describes the behavior, and docs/developing/design-of-load-balancers.md the rare cases.
 package loadbalancer

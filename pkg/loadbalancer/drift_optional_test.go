@@ -128,6 +128,28 @@ func TestSlowBarbican_UnusedCertificatesAreDeleted(t *testing.T) {
 	})
 }
 
+// A request waits 20 seconds for a worker of Barbican, and is dropped if its client gives up before that.
+func TestQueuedBarbican_CertificatesAreDeleted(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*fixture)
+		left   int
+	}{
+		"the Service is deleted": {func(w *fixture) { w.delete("shop"); w.settle(3 * time.Minute) }, 0},
+		"a Secret is renewed":    {func(w *fixture) { w.issue("web", year); pass(15 * time.Minute) }, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tlsLife(t, func(t *testing.T, w *fixture, p *process) {
+				w.cloud.SetLatency(simulator.LatencyProfile{Calls: map[string]time.Duration{"* /v1/secrets*": 20 * time.Second}})
+				if test.change(w); len(w.stored()) != test.left {
+					t.Errorf("got the certificates %q, want %d", w.stored(), test.left)
+				}
+				p.end()
+				pass(time.Minute) // a request outlasts its caller
+			})
+		})
+	}
+}
+
 // TLS is turned off during an outage of Barbican, and turned on again after it.
 func TestSlowBarbican_EarlierFailureIsNotReported(t *testing.T) {
 	for outage := 5 * time.Minute; outage <= 12*time.Minute; outage += 20 * time.Second {

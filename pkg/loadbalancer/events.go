@@ -25,7 +25,7 @@ import (
 // recordObservationEvents records events for the observed problems, before the controller tries to fix them.
 func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, observed *observation) {
 	service := observed.kube.Service
-	c.warnOfRestoredSecurityGroup(r.state, observed)
+	c.warnOfRestoredSecurityGroup(r, observed)
 	for _, n := range observed.notices {
 		c.recordEventByReason(service, n.Reason, n.Message)
 	}
@@ -39,10 +39,6 @@ func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, 
 	b := observed.actual.Balancer
 	if b == nil {
 		return
-	}
-	if observed.refersToReplacedBalancer() && b.Provisioning == tree.Active {
-		// Check for changed VIPs now, while the Service's status still has the address of the replaced load balancer.
-		c.warnOfChangedVIPs(ctx, observed, nil)
 	}
 	// Report a failed change without waiting for the reconcile to end, because with a dead amphora each retry takes ten
 	// minutes.
@@ -89,7 +85,7 @@ func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(s
 
 // recordEventsAndSummary records events for the changes that a reconcile has made, and stores the new serviceSummary.
 // failure is the reconcile's error, if any.
-func (c *Controller) recordEventsAndSummary(ctx context.Context, r *reconcile, observed *observation, failure error) {
+func (c *Controller) recordEventsAndSummary(r *reconcile, observed *observation, failure error) {
 	state := r.state
 	done := r.attempts.done
 	b := observed.actual.Balancer
@@ -100,9 +96,10 @@ func (c *Controller) recordEventsAndSummary(ctx context.Context, r *reconcile, o
 	served := certificates.Served(observed.actual.Certificates, b)
 	c.states.setStateAndSummary(state, serviceSummary{
 		service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b), ignoresLocalPods: !observed.followsPods(),
+		selection: observed.desired.Selection,
 	})
 
-	c.warnOfChangedVIPs(ctx, observed, done)
+	c.warnOfChangedPrivateVIP(observed, done)
 	c.warnOfExternalIPs(state.service, done)
 	if observed.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
 		c.reportUnreleasedFloatingIPs(observed)
@@ -145,8 +142,7 @@ func (c *Controller) recordRenewalOrDriftRepair(r *reconcile, served []tree.Cert
 	case renewed && !hasWaiter:
 		c.events.Event(service, signals.CertificateReplaced, steps+served[0].Digest, steps)
 	case drifted && failure == nil:
-		signals.CountRepair()
-		c.events.Event(service, signals.Repaired, steps, "Repaired: "+steps)
+		c.recordDriftRepair(r, steps)
 	}
 }
 

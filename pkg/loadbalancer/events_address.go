@@ -1,14 +1,13 @@
 package loadbalancer
 
 import (
-	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	netutils "k8s.io/utils/net"
 
-	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
@@ -18,50 +17,20 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// warnOfChangedVIPs records an event if recreating the load balancer has changed a VIP that clients used. done lists
-// the steps that this reconcile has applied.
-func (c *Controller) warnOfChangedVIPs(ctx context.Context, observed *observation, done []step.Step) {
-	b := observed.actual.Balancer
-	for _, old := range observed.previousVIPs(done) {
-		current := lists.First(b.VIPs(), func(vip tree.VIP) bool {
-			return netutils.IPFamilyOfString(vip.Address) == netutils.IPFamilyOfString(old)
-		})
-		if current == nil || b.HasVIP(old) {
-			continue
-		}
-		message := fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is in use", b.ID, current.Address, old)
-		if automatic, err := c.findSLAACAddress(ctx, b); err == nil && automatic == current.Address {
-			message = fmt.Sprintf("The recreated load balancer %s has the address %s instead of %s, because %s", b.ID, current.Address, old, slaacExplanation)
-		}
-		c.events.Event(observed.kube.Service, signals.AddressChanged, b.ID+" "+old, message)
-	}
-}
-
-// previousVIPs returns the VIPs at which clients could reach the Service before its load balancer was recreated. That
-// includes the private VIP behind a floating IP, which other servers in the network might use.
-func (observed *observation) previousVIPs(done []step.Step) (all []string) {
-	published := spec.ShownAddresses(observed.kube.Service)
+// warnOfChangedPrivateVIP records an event if recreating the load balancer has changed the VIP behind the Service's
+// floating IP. That VIP is not published, but other servers in the network might use it. done lists the steps that this
+// reconcile has applied.
+func (c *Controller) warnOfChangedPrivateVIP(observed *observation, done []step.Step) {
+	b, published := observed.actual.Balancer, spec.ShownAddresses(observed.kube.Service)
 	for _, s := range done {
 		create, _ := s.(plan.CreateLoadBalancer)
-		for _, vip := range create.Desired.VIPs() {
-			usedByClients := observed.desired.FloatingIP == nil || len(published) > 0 || netutils.IsIPv6String(vip.Address)
-			if vip.Kept && usedByClients {
-				all = append(all, vip.Address)
-			}
+		old := create.Desired.Public()
+		isUnpublished := len(published) > 0 && !slices.Contains(published, old.Address) && netutils.IsIPv4String(old.Address)
+		if old.Kept && isUnpublished && !b.HasVIP(old.Address) {
+			c.events.Event(observed.kube.Service, signals.AddressChanged, b.ID+" "+old.Address, fmt.Sprintf(
+				"The recreated load balancer %s has the private address %s, because %s is in use", b.ID, b.Public().Address, old.Address))
 		}
 	}
-	replaced := observed.actual.MissingID != "" || observed.refersToReplacedBalancer()
-	if replaced { // another Service or an earlier process may have recreated the load balancer
-		all = append(all, lists.Filter(published, netutils.IsIPv6String)...)
-	}
-	return lists.Unique(all)
-}
-
-// refersToReplacedBalancer reports whether the Service's load balancer is a replacement, and the Service still has the
-// ID of the previous one.
-func (observed *observation) refersToReplacedBalancer() bool {
-	id := spec.BalancerID(observed.kube.Service)
-	return id != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == id
 }
 
 // warnOfExternalIPs records an event if a new floating IP was allocated for a Service that sets spec.externalIPs. The
@@ -91,11 +60,11 @@ func (c *Controller) reportUnreleasedFloatingIPs(observed *observation) {
 	}
 }
 
-// retainedFloatingIPAdvice suggests an openstack command for a floating IP that was not released: "delete" if the
-// floating IP belongs to this cluster, and "show" otherwise.
+// retainedFloatingIPAdvice says what to do with a floating IP that was not released. It suggests a release only if the
+// floating IP belongs to this cluster.
 func (observed *observation) retainedFloatingIPAdvice(f tree.FloatingIP) string {
 	if observed.kube.Cluster.Marked(nil, f.Description) {
-		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))
+		return "If you no longer need it, see docs/reference/events.md#floatingipkept"
 	}
 	return "To look up its owner, run: " + string(text.Commandf("openstack floating ip show %s", f.Address))
 }

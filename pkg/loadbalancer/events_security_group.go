@@ -10,8 +10,8 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/signals"
@@ -27,7 +27,7 @@ type securityGroupTracker struct {
 	// ports are the sorted IDs of the ports on which the group was observed.
 	ports []string
 	// rules are the desired rules that were observed in the group.
-	rules []tree.RuleMatch
+	rules []neutron.RuleMatch
 	// restoreAttempts holds the controller's attempts to restore the security group. They include requests that got no
 	// response, so detectRestored checks in the next observation which attempts worked.
 	restoreAttempts securityGroupChanges
@@ -38,7 +38,7 @@ type securityGroupTracker struct {
 type securityGroupChanges struct {
 	recreated bool
 	ports     []string
-	rules     []tree.RuleMatch
+	rules     []neutron.RuleMatch
 }
 
 // recordWrites remembers the API calls that might have restored the security group, its rules or its ports.
@@ -93,13 +93,13 @@ func (t *securityGroupTracker) detectRestored(observed *observation) (restored s
 
 // willDeleteSecurityGroup reports whether the controller is going to delete one of groups, because it is a duplicate or
 // has the wrong stateless setting.
-func willDeleteSecurityGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
+func willDeleteSecurityGroup(desired *tree.DesiredSecurityGroup, groups []neutron.SecurityGroup) bool {
 	wrongKind := len(groups) == 1 && desired.Stateless != nil && *desired.Stateless != groups[0].Stateless
 	return wrongKind || len(groups) > 1
 }
 
 // detectRestoredPorts returns the IDs of the ports to which the group was added back, and updates t.ports.
-func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
+func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurityGroup, ports []neutron.Port) (restored []string) {
 	known := make([]string, 0, len(desired.PortIDs))
 	for i := range ports {
 		port := &ports[i]
@@ -121,16 +121,18 @@ func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurity
 }
 
 // detectRestoredRules returns the rules that were added back to the group, and updates t.rules.
-func (t *securityGroupTracker) detectRestoredRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
-	present := sets.New(lists.Map(group.Rules, func(r tree.Rule) tree.RuleMatch { return r.RuleMatch })...)
-	t.rules = lists.Filter(desired.Rules, present.Clone().Insert(t.rules...).Has)
+func (t *securityGroupTracker) detectRestoredRules(desired *tree.DesiredSecurityGroup, group *neutron.SecurityGroup) (restored []neutron.RuleMatch) {
+	present := sets.New(lists.Map(group.Rules, func(r neutron.GroupRule) neutron.RuleMatch { return r.RuleMatch })...)
+	t.rules = lists.Filter(plan.DesiredRules(desired, group), present.Clone().Insert(t.rules...).Has)
 	return lists.Filter(t.restoreAttempts.rules, present.Has)
 }
 
 // warnOfRestoredSecurityGroup records an event after the controller has undone an outside change to the group.
-func (c *Controller) warnOfRestoredSecurityGroup(state *serviceState, observed *observation) {
+func (c *Controller) warnOfRestoredSecurityGroup(r *reconcile, observed *observation) {
+	state := r.state
 	restored := state.securityGroup.detectRestored(observed)
 	warn := func(message string) {
+		r.restoredSecurityGroup = true
 		signals.CountGroupRepair()
 		c.events.Reset(state.service, signals.GroupRestored.Reason) // bypass deduplication, so that the event counts every repair
 		c.events.Event(state.service, signals.GroupRestored, "", message)
@@ -158,12 +160,12 @@ func (observed *observation) checkDefaultRules() {
 	if len(kept.Rules) == 0 {
 		return
 	}
-	command := text.Command("openstack security group rule delete")
+	var ids []string
 	for _, rule := range kept.Rules {
-		command = text.Commandf("%s %s", command, rule.ID)
+		ids = append(ids, rule.ID)
 	}
 	observed.notices = append(observed.notices, spec.Notice{Reason: spec.DefaultRulesKept, Advice: true, Message: fmt.Sprintf(
 		"security group %s allows more than the Service's ports, because it still has Neutron's default rules (%s). "+
-			"Underlay keeps them because %s (%s) may depend on them. Allow the traffic that the nodes need in their own security group, and then run: %s",
-		kept.GroupID, kept.DescribeRules(), step.Count(len(kept.PortIDs), "Neutron port"), strings.Join(lists.Abridged(kept.PortIDs, 3), ", "), command)})
+			"Underlay keeps them because %s (%s) may depend on them. To remove the rules %s safely, see docs/reference/events.md#defaultruleskept",
+		kept.GroupID, kept.DescribeRules(), step.Count(len(kept.PortIDs), "Neutron port"), strings.Join(lists.Abridged(kept.PortIDs, 3), ", "), strings.Join(ids, ", "))})
 }

@@ -54,8 +54,8 @@ func TestRestoredGroup_WarnsEachTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			pass(90 * time.Second)
-			if got := p.restoredGroupEvents(); len(got) != 1 || !strings.Contains(got[0], c.want) {
-				t.Errorf("removal %d: got %q, want one event with %q", i, got, c.want)
+			if got := containing(p.said(), "Warning "); len(got) != 1 || !strings.Contains(got[0], "SecurityGroupRestored") || !strings.Contains(got[0], c.want) {
+				t.Errorf("removal %d: got %q, want only the warning SecurityGroupRestored with %q", i, got, c.want)
 			}
 		}
 	})

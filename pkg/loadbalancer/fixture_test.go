@@ -31,12 +31,12 @@ import (
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/endpoints"
-	"underlay/internal/secrets"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/endpoints"
+	"underlay/pkg/loadbalancer/secrets"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
 )

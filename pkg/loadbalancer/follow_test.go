@@ -90,9 +90,11 @@ func TestInvalidService_BadSelectorKeepsMembers(t *testing.T) {
 // Nothing is asked of the cloud for a Service that was never served and cannot be.
 func TestInvalidService_NewMakesNoCalls(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		pass(time.Minute) // The next resync reads the new load balancer of the other Service again.
+		w.cloud.ResetCalls()
 		w.service("api", annotate("class", "gold"))
 		pass(2 * time.Minute)
-		w.budget(2*resync + census)
+		w.budget(3 * resync)
 	})
 }
 

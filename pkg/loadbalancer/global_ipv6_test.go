@@ -344,3 +344,38 @@ func TestGlobalIPv6_OpenServiceOpensNoNewPort(t *testing.T) {
 		})
 	}
 }
+
+// A host name in the status does not show whether the Service has had an IPv6 address.
+func TestGlobalIPv6_RecreationWithHostname(t *testing.T) {
+	for name, c := range map[string]struct {
+		setting        string
+		families       func(*v1.Service)
+		additionalVIPs int
+	}{
+		"internal, with IPv6":    {"internal-lb=true", fourAndSix, 1},
+		"internal, without IPv6": {"internal-lb=true", inFamilies(v1.IPv4Protocol), 0},
+		"public, with IPv6":      {"internal-lb=false", fourAndSix, 1},
+		"public, without IPv6":   {"internal-lb=false", inFamilies(v1.IPv4Protocol), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onGlobalIPv6(t, append([]string{c.setting}, ovnWithGroups...), func(t *testing.T, w *fixture, p *process) {
+				w.service("web", func(s *v1.Service) {
+					c.families(s)
+					annotate("hostname", "web.example.com")(s)
+					s.Spec.LoadBalancerSourceRanges = []string{"10.0.0.0/8", "2001:db8:a::/48"}
+				})
+				w.settle(2 * time.Minute)
+				w.openNodePorts("::/0")
+				w.change("web", fourAndSix)
+				pass(3 * time.Minute)
+				p.end()
+				w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+				defer w.start().end()
+				pass(5 * time.Minute)
+				if got := w.balancer("web").AdditionalVIPs; len(got) != c.additionalVIPs {
+					t.Errorf("got the additional VIPs %v, want %d: %+v", got, c.additionalVIPs, w.get("web").Status.Conditions)
+				}
+			})
+		})
+	}
+}

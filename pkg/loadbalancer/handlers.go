@@ -47,6 +47,11 @@ func (c *Controller) anyNodeBeingRemoved() bool {
 	return slices.ContainsFunc(c.listNodes(), func(n *v1.Node) bool { return spec.Draining(n) && !spec.Down(n) })
 }
 
+// anyServiceLimitsNodes reports whether the members of a Service are a subset of the nodes.
+func (c *Controller) anyServiceLimitsNodes() bool {
+	return slices.ContainsFunc(c.states.summaries(), func(s serviceSummary) bool { return s.selection.Limited })
+}
+
 // SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
 func (c *Controller) SecretChanged(namespace, name string) {
 	for _, s := range c.states.summaries() {
@@ -134,7 +139,7 @@ func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 			return true
 		}
 	}
-	if nodestate.NotReady(old) != nodestate.NotReady(current) && c.anyNodeBeingRemoved() {
+	if nodestate.NotReady(old) != nodestate.NotReady(current) && (c.anyServiceLimitsNodes() || c.anyNodeBeingRemoved()) {
 		return true
 	}
 	sameServer := old.Spec.ProviderID == current.Spec.ProviderID && slices.Equal(old.Status.Addresses, current.Status.Addresses)

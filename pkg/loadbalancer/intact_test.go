@@ -254,7 +254,7 @@ func TestRepair_FailedPartsCostTheAmphoraOnlyForALack(t *testing.T) {
 				}
 				if tt.kept {
 					events := strings.Join(p.said(), "\n")
-					if !strings.Contains(events, "Underlay keeps it") || !strings.Contains(events, prefix+"replace="+id) {
+					if !strings.Contains(events, "Underlay keeps it") || !strings.Contains(events, replacementGuide) {
 						t.Errorf("want warnings with the next step, got %q", events)
 					}
 					w.join(2)

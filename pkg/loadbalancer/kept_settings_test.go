@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/owner"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -170,6 +171,7 @@ func TestTakeover_UnreadableInternal(t *testing.T) {
 
 func TestTakeover_NoUnaskedMonitor(t *testing.T) {
 	for name, prepare := range map[string]func(*fixture){
+		"defaults":       func(*fixture) {},
 		"managed groups": func(w *fixture) { w.conf += "manage-security-groups=true\n" },
 		"no tags":        func(w *fixture) { w.cloud.SetOctaviaVersion("2.4") },
 	} {
@@ -188,11 +190,14 @@ func TestTakeover_NoUnaskedMonitor(t *testing.T) {
 			if len(pools) != 3 || monitored || !p.heard("UnwatchedTraffic") {
 				t.Errorf("%s: got %+v, want three pools without a monitor, and a warning", name, pools)
 			}
+			if tags := w.cloud.LoadBalancer(id).Tags; slices.Contains(tags, owner.UnwatchedTag) {
+				t.Errorf("%s: got the tags %v, want no %s", name, tags, owner.UnwatchedTag)
+			}
 		})
 	}
 }
 
-// docs/how-to/replace-a-load-balancer.md#drift-and-automatic-repair: Underlay does not revert admin_state_up.
+// docs/how-to/update-a-load-balancer.md#drift-and-automatic-repair: Underlay does not revert admin_state_up.
 func TestMembers_DisabledStaysDisabled(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)

@@ -115,7 +115,7 @@ func TestKeptFloatingIP_ExplicitlyFalse(t *testing.T) {
 			w.change("web", annotate("keep-floatingip", "false", "load-balancer-ip", w.shows("web")))
 			w.delete("web")
 			w.settle(time.Minute)
-			if left, events := w.cloud.FloatingIPs(), containing(p.said(), "openstack floating ip delete"); len(left) != want || len(events) != want {
+			if left, events := w.cloud.FloatingIPs(), containing(p.said(), "If you no longer need it"); len(left) != want || len(events) != want {
 				t.Errorf("kept before: %s: got %+v and %q, want %d of each", keptBefore, left, events, want)
 			}
 		})

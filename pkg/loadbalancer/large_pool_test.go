@@ -75,7 +75,7 @@ func TestLargePool_FollowsNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				w := newFixture(t, 30, configured(tt.conf))
+				w := newFixture(t, 30, allNodesAsMembers, configured(tt.conf))
 				w.cloud.SetOctaviaRequestLimit(tt.limit)
 				if tt.version != "" {
 					w.cloud.SetOctaviaVersion(tt.version)
@@ -111,7 +111,7 @@ func TestLargePool_FollowsNodes(t *testing.T) {
 func TestLargePool_RemovalKeepsSettings(t *testing.T) {
 	for _, policy := range []func(*v1.Service){nil, local} { // a weight of 0, and a monitor port
 		inBubble(t, func(t *testing.T) {
-			w := newFixture(t, 30)
+			w := newFixture(t, 30, allNodesAsMembers)
 			w.cloud.SetOctaviaRequestLimit(2500)
 			defer w.start().end()
 			w.service("web", policy)

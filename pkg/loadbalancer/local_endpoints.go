@@ -7,7 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/internal/endpoints"
+	"underlay/pkg/loadbalancer/endpoints"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -36,7 +36,8 @@ func (observed *observation) addLocalEndpoints(ctx context.Context, facts *spec.
 	}
 }
 
-// followsPods reports whether any desired pool has only the nodes with a pod as members.
+// followsPods reports whether the nodes of any desired pool depend on where the pods run.
 func (observed *observation) followsPods() bool {
-	return slices.ContainsFunc(observed.desired.Balancer.Listeners, func(l tree.Listener) bool { return l.Pool != nil && l.Pool.FollowsPods })
+	return observed.desired.Selection.WatchesPods ||
+		slices.ContainsFunc(observed.desired.Balancer.Listeners, func(l tree.Listener) bool { return l.Pool != nil && l.Pool.FollowsPods })
 }

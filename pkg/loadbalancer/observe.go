@@ -10,6 +10,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
@@ -64,13 +65,17 @@ type observation struct {
 	// projectBalancers lists all load balancers of the project, without their child resources.
 	projectBalancers []*tree.Balancer
 	// projectGroups lists all security groups of the project. It is nil if they were not read.
-	projectGroups []*tree.SecurityGroup
+	projectGroups []*neutron.SecurityGroup
 	health        health.Status
 	repair        repairAssessment
 	// brokenErr is set if the load balancer is in ERROR or unresponsive. Its message tells the user what happens next.
 	brokenErr error
 	// replacementProgress explains why a working load balancer is being replaced. Otherwise it is empty.
 	replacementProgress string
+	// replaced is the load balancer whose replacement this observation simulates, or nil.
+	replaced *tree.Balancer
+	// nodeSearchWait is the time until the health checks show whether other nodes must be tried, or 0.
+	nodeSearchWait time.Duration
 }
 
 func (observed *observation) balancerID() string {
@@ -174,7 +179,7 @@ func (c *Controller) readBackends(ctx context.Context, service *v1.Service) back
 
 func (c *Controller) newKubeState(state *serviceState, cluster owner.Cluster, services serviceList, m backends, since time.Time) kubeState {
 	in := spec.Input{
-		Service: state.service, Settings: state.settings,
+		Service: state.status.withPublishedStatus(state.service), Settings: state.settings,
 		Nodes: m.nodes, Endpoints: m.endpoints, PodRoutes: c.options.Endpoints != nil,
 		Config: c.options.Config, Classes: c.options.Classes,
 		Cluster: cluster, ClusterCIDRs: c.options.ClusterCIDRs,

@@ -9,10 +9,10 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // objectKind is a kind of cloud object that an annotation can refer to.
@@ -135,33 +135,33 @@ func (r referenceChecker) exists(kind objectKind, id string) bool {
 	case subnetKind:
 		return r.networkOfSubnet(id) != ""
 	case portKind:
-		return slices.ContainsFunc(r.facts.Ports, func(p tree.Port) bool { return p.ID == id })
+		return slices.ContainsFunc(r.facts.Ports, func(p neutron.Port) bool { return p.ID == id })
 	default:
 		return false
 	}
 }
 
 func (r referenceChecker) isNetwork(id string) bool {
-	return r.isExternalNetwork(id) || slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == id })
+	return r.isExternalNetwork(id) || slices.ContainsFunc(r.facts.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == id })
 }
 
 // networkOfSubnet returns the ID of a subnet's network, or "" if the subnet is unknown. It also searches the external
 // networks, because a cloud may hide their subnets from the subnet list.
 func (r referenceChecker) networkOfSubnet(id string) string {
-	if s := lists.First(r.facts.Subnets, func(s tree.Subnet) bool { return s.ID == id }); s != nil {
+	if s := lists.First(r.facts.Subnets, func(s neutron.Subnet) bool { return s.ID == id }); s != nil {
 		return s.NetworkID
 	}
-	if n := lists.First(r.facts.ExternalNetworks, func(n tree.Network) bool { return slices.Contains(n.SubnetIDs, id) }); n != nil {
+	if n := lists.First(r.facts.ExternalNetworks, func(n neutron.Network) bool { return slices.Contains(n.SubnetIDs, id) }); n != nil {
 		return n.ID
 	}
 	return ""
 }
 
 func (r referenceChecker) isExternalNetwork(networkID string) bool {
-	return slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == networkID })
+	return slices.ContainsFunc(r.facts.ExternalNetworks, func(n neutron.Network) bool { return n.External && n.ID == networkID })
 }
 
 func (r referenceChecker) hasOnlyIPv6Subnets(networkID string) bool {
-	subnets := lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID })
-	return len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return !s.IPv6 })
+	subnets := lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == networkID })
+	return len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s neutron.Subnet) bool { return !s.IPv6 })
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/plan"
@@ -35,10 +37,10 @@ func (observed *observation) readCertificates(ctx context.Context, set *certific
 	return err
 }
 
-// resolveDesiredState computes observed.desired from the Service's parsed settings and the cloud's networks. set holds
-// the Service's certificates, and listErr is the error from listing them in Barbican.
-func (c *Controller) resolveDesiredState(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {
-	in := observed.kube.Input
+// resolveDesiredState computes observed.desired from the Service's parsed settings and the cloud's networks. listErr is
+// the error from listing the Service's certificates in Barbican.
+func (c *Controller) resolveDesiredState(ctx context.Context, state *serviceState, observed *observation, listErr error) error {
+	in, set := observed.kube.Input, &state.certificates
 	b := observed.actual.Balancer
 	observed.dropUnavailableAddresses()
 	if trial := observed.findTrialBalancer(); trial != nil {
@@ -58,7 +60,9 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	facts.Services = observed.kube.services
 	facts.StoredCertificates = observed.actual.Certificates
 	facts.Certificates = set.Choose(ctx, in.Cluster, observed.intent.Secrets(), b, listErr)
+	facts.Previous, facts.RefusedMembers, facts.Now = observed.previousBalancers(), state.refusedMembers, time.Now()
 	observed.addLocalEndpoints(ctx, &facts)
+	facts.Search, observed.nodeSearchWait = c.decideNodeSearch(ctx, &state.nodeSearch, observed, facts)
 
 	observed.references = referenceChecker{in.Service.Annotations, facts}
 	observed.intent = observed.intent.Recording(facts)
@@ -85,6 +89,14 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	observed.limitToAssignedResources(internalOnly)
 	observed.notices = append(observed.notices, observed.intent.AddressNotices(observed.desired, observed.actual, facts.Subnets)...)
 	return nil
+}
+
+// previousBalancers returns the load balancers that the Service is leaving.
+func (observed *observation) previousBalancers() []*tree.Balancer {
+	if observed.replaced != nil {
+		return []*tree.Balancer{observed.replaced}
+	}
+	return lists.Pointers(observed.actual.Former)
 }
 
 // checkCertificateNamespaces returns an error if the Service refers to a certificate of another namespace.
@@ -120,20 +132,21 @@ func (c *Controller) readPorts(ctx context.Context, observed *observation) (err 
 	var ids []string
 	group, vip := observed.desired.SecurityGroup, ""
 	if group != nil {
-		ids = slices.Clone(group.PortIDs)
+		ids = slices.Concat(group.PortIDs, group.OtherPortIDs)
 	}
 	if b := observed.actual.Balancer; b != nil && observed.desired.PortDescription != nil && b.Provisioning != tree.PendingDelete {
 		vip = b.Public().PortID
 		ids = append(ids, vip)
 	}
 	observed.actual.Ports, err = c.inventory.Ports(ctx, maxPortListAge, ids, observed.actual.SecurityGroups)
-	if err == nil && vip != "" && !slices.ContainsFunc(observed.actual.Ports, func(p tree.Port) bool { return p.ID == vip }) {
+	if err == nil && vip != "" && !slices.ContainsFunc(observed.actual.Ports, func(p neutron.Port) bool { return p.ID == vip }) {
 		// The VIP port is missing from the cached list, so read the ports again.
 		observed.actual.Ports, err = c.inventory.Ports(ctx, 0, ids, observed.actual.SecurityGroups)
 	}
 	if err != nil || group == nil {
 		return err
 	}
+	plan.ExtendGroupToAllNodes(&observed.desired, observed.actual, observed.projectGroups)
 	if leftOut := plan.MatchGroups(group, &observed.actual, observed.projectGroups); len(leftOut) > 0 {
 		observed.notices = append(observed.notices, spec.Notice{Reason: spec.NodesShutOut, Advice: true, Message: fmt.Sprintf(
 			"the managed security group cannot be added to %d of %d node ports, because some ports have stateful groups and others stateless ones: %s, …",

@@ -21,7 +21,7 @@ var ovnPace = simulator.LoadBalancerPace{Create: time.Second, Update: time.Secon
 func withOVNService(t *testing.T, nodes int, test func(*testing.T, *fixture), options ...fixtureOption) {
 	t.Helper()
 	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, nodes, append(options, configured("lb-provider=ovn"))...)
+		w := newFixture(t, nodes, append(options, allNodesAsMembers, configured("lb-provider=ovn"))...)
 		w.cloud.SetLoadBalancerPace(ovnPace)
 		p := w.start()
 		w.service("web", nil, tcp(80), tcp(443))
@@ -122,8 +122,9 @@ func TestOVNMembers_LeavesDuringScaleUp(t *testing.T) {
 // During such a batch, the members that wait for their deletion are ACTIVE.
 func TestOVNMembers_LargeChange(t *testing.T) {
 	withOVNService(t, 12, func(t *testing.T, w *fixture) {
-		for i := range 6 {
-			w.join(12 + i)
+		w.join(12)
+		w.join(13)
+		for i := range 9 {
 			w.leave(i)
 		}
 		pass(3 * time.Minute)
@@ -133,7 +134,7 @@ func TestOVNMembers_LargeChange(t *testing.T) {
 		if got := w.writes(); len(got) != 2 {
 			t.Errorf("got these writes, want one batch for each pool:\n%s", strings.Join(got, "\n"))
 		}
-		w.wroteMembers(2 * 18)
+		w.wroteMembers(2 * 14)
 	})
 }
 
@@ -172,10 +173,10 @@ func TestOVNMembers_OnlyBatchesAllowed(t *testing.T) {
 
 func TestOVNMembers_Create(t *testing.T) {
 	skip.Slow(t)
-	for _, c := range []struct{ nodes, calls int }{{3, 25}, {12, 25}, {120, 65}} {
+	for _, c := range []struct{ nodes, calls int }{{3, 25}, {12, 30}, {120, 65}} {
 		t.Run(fmt.Sprintf("%d nodes", c.nodes), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				w := newFixture(t, c.nodes, configured("lb-provider=ovn"))
+				w := newFixture(t, c.nodes, allNodesAsMembers, configured("lb-provider=ovn"))
 				w.cloud.SetLoadBalancerPace(ovnPace)
 				p := w.start()
 				w.cloud.ResetCalls()
@@ -192,6 +193,34 @@ func TestOVNMembers_Create(t *testing.T) {
 				}
 				w.wroteMembers(2 * c.nodes)
 				p.end()
+			})
+		})
+	}
+}
+
+// A batch would remove the members last, and only from one pool at a time.
+func TestOVNMembers_ManyAreReplaced(t *testing.T) {
+	for _, c := range []struct{ nodes, replaced int }{{2, 1}, {24, 9}, {24, 16}} {
+		t.Run(fmt.Sprintf("%d of %d", c.replaced, c.nodes), func(t *testing.T) {
+			withOVNService(t, c.nodes, func(t *testing.T, w *fixture) {
+				for i := range c.replaced {
+					w.leave(i)
+					w.join(c.nodes + i)
+				}
+				took := timeUntil(t, func() bool {
+					if slices.ContainsFunc(w.balancer("web").Pools, func(p simulator.PoolState) bool { return len(p.Members) == 0 }) {
+						t.Fatal("a pool is empty")
+					}
+					return w.connectedNodes(0, c.replaced) == 0
+				})
+				t.Logf("%d of %d nodes left after %s", c.replaced, c.nodes, took)
+				if most := time.Duration(2*c.replaced) * 2500 * time.Millisecond; took > most {
+					t.Errorf("the nodes were members for %s, want at most %s", took, most)
+				}
+				pass(3 * time.Minute)
+				if wrong := w.flaw("web"); wrong != "" {
+					t.Error(wrong)
+				}
 			})
 		})
 	}

@@ -24,6 +24,6 @@ func (c *Controller) checkRecreation(ctx context.Context, state *serviceState, o
 	}
 	next.intent, next.invalidErr = spec.Read(next.kube.Input)
 	next.actual.Certificates = observed.actual.Certificates
-	_ = c.resolveDesiredState(ctx, next, &state.certificates, nil) // a failure to read the cloud says nothing about the Service
+	_ = c.resolveDesiredState(ctx, state, next, nil) // a failure to read the cloud says nothing about the Service
 	return cloud.Join(next.invalidErr, next.desired.Refusal)
 }

@@ -9,6 +9,9 @@ import (
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // maxListAge is the maximum age of the cached lists of cloud resources that a reconcile uses.
@@ -25,7 +28,9 @@ type reconcile struct {
 	// backendsStale is set after a node has left, and after a failover or replacement job, which can be slow.
 	backends      backends
 	backendsStale bool
-	attempts      attempts
+	// writtenPods holds, by port, the members that were written from newer endpoints than those in backends.
+	writtenPods map[tree.Key][]tree.Member
+	attempts    attempts
 	// job is the plan that is being applied, or nil.
 	job *job
 	// lock is the load balancer lock that this reconcile holds or waits for, or nil.
@@ -37,6 +42,10 @@ type reconcile struct {
 	adoptingID string
 	// startedRepair is true once this reconcile has started a job for a failover or a replacement.
 	startedRepair bool
+	// restoredSecurityGroup is true once this reconcile has recorded the event SecurityGroupRestored.
+	restoredSecurityGroup bool
+	// backendsChanged is true once this reconcile has seen a change of the desired members or their ports.
+	backendsChanged bool
 	// requeueAt is when the Service must be reconciled again, or zero.
 	requeueAt time.Time
 }
@@ -59,7 +68,10 @@ func newReconcile(state *serviceState, req request) *reconcile {
 		// sync after a restart. That sync takes minutes, so accept older cached lists to save list calls.
 		listAge *= 2
 	}
-	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.retries)}
+	return &reconcile{
+		state: state, request: req, since: req.since.Add(-listAge),
+		attempts: newAttempts(&state.retries), writtenPods: map[tree.Key][]tree.Member{},
+	}
 }
 
 // iterationResult is the outcome of one iteration of a reconcile. The zero value starts the next iteration immediately.
@@ -167,6 +179,7 @@ func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	isEdited := r.state.newEditDetector()
 	planned := apply.Job{
 		Actual: &observed.actual, Steps: steps, Certificates: &r.state.certificates, NoWait: job.noWait,
+		Urgent:   spec.UsesPodMembers(observed.kube.Service),
 		Obsolete: func() bool { return !observed.kube.cleaningUp && isEdited(c.services.currentSnapshot()) },
 		Preempted: func() bool {
 			return r.attempts.planCount <= maxReplansAfterNodeLoss && anyNodeBecameUnusable(observed.kube.Nodes, c.listNodes())
@@ -174,6 +187,11 @@ func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
 			return c.guardAddresses(ctx, observed, s, c.withCleanupCheck(observed, call))
 		},
+	}
+	if !job.isRepair {
+		planned.RefreshMembers = func(ctx context.Context, s plan.SetMembers) plan.SetMembers {
+			return c.drainStoppedPods(ctx, r, observed, s)
+		}
 	}
 	r.attempts.setCreateFallbacks(&planned)
 	job.Progress = c.applier.Begin(planned)
@@ -191,6 +209,11 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 	}
 	r.job = nil
 	r.attempts.recordCompletedSteps(job.steps, result.Done)
+	for _, s := range result.Unfinished {
+		// The next reconcile continues the step. It also has the changes of nodes and pods that have happened meanwhile.
+		r.state.retries.Hold(retry.Key(s), plan.ErrPostponed, retry.Schedule{})
+		r.requeueAfter(debounce)
+	}
 	r.state.tls.recordWrites(job.observed, result)
 	r.state.securityGroup.recordWrites(job.observed, result)
 	r.backendsStale = result.Preempted || job.isRepair && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
@@ -200,6 +223,8 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 		return failedResult(errStopping)
 	case job.isRepair && c.replacer.recordRepairJobResult(r, job, result):
 		return nextIteration()
+	case plan.PreparesSubstitute(result.Failed) && plan.DelaysRemoval(job.steps) && !errors.Is(result.Err, apply.ErrOutdated):
+		return r.postponeSubstitutes(job.steps)
 	case result.Failed != nil:
 		return c.handleStepFailure(ctx, r, job.observed, result.Failed, result.Err)
 	case result.Err != nil:

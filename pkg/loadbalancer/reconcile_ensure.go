@@ -37,6 +37,10 @@ func (c *Controller) runEnsureIteration(ctx context.Context, r *reconcile) itera
 	if err := c.buildDesiredState(ctx, r.state, observed); err != nil {
 		return r.handleReadError(err)
 	}
+	r.warnOfContestedStatus(observed)
+	r.keepWrittenPods(&observed.desired)
+	r.followSelection(observed)
+	r.detectBackendChange(&observed.desired)
 	c.recordProbeResult(r, observed)
 	c.assessRepair(ctx, r.state, observed)
 	if c.replacer.recordAttemptProgress(ctx, r, observed) {
@@ -61,6 +65,7 @@ func (c *Controller) runEnsureIteration(ctx context.Context, r *reconcile) itera
 		return nextIteration()
 	}
 	c.reportBrokenBalancer(ctx, r.state, observed)
+	c.reportOutageEarly(ctx, r.state, observed)
 	if repair != nil {
 		return c.beginRepair(ctx, r, observed, repair)
 	}
@@ -77,7 +82,7 @@ func (c *Controller) runEnsureIteration(ctx context.Context, r *reconcile) itera
 	}
 	c.reportProgress(ctx, r.state, observed)
 	c.patchStatusEarly(ctx, r.state, observed, steps)
-	return c.startRegularJob(r, observed, steps)
+	return c.startRegularJob(r, observed, observed.oldestPoolsFirst(steps))
 }
 
 // shouldRunBeforeRepair reports whether the Service's regular steps run before any failover or replacement job. They do
@@ -122,6 +127,7 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 	if edited || len(r.attempts.done) == 0 || r.backendsStale {
 		r.backendsStale = false
 		r.backends = c.readBackends(ctx, state.service)
+		clear(r.writtenPods)
 	}
 	return c.newKubeState(state, cluster, services, r.backends, r.listCacheCutoff()), nil
 }
@@ -154,7 +160,7 @@ func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState,
 	if observed.actual.Balancer == nil && observed.assigned.Refused != nil {
 		return c.setEmptyDesiredState(ctx, observed) // a Service that may not use the requested load balancer keeps no resources
 	}
-	if err := c.resolveDesiredState(ctx, observed, &state.certificates, listErr); err != nil {
+	if err := c.resolveDesiredState(ctx, state, observed, listErr); err != nil {
 		return err
 	}
 	state.retries.DropResets(observed.desired.Balancer.Listeners)

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/apply"
@@ -42,8 +44,8 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 	case plan.DeleteCertificate:
 		if errors.Is(err, certificates.ErrNotDeletable) {
 			c.events.Event(state.service, signals.CertificateLeft, s.Ref, fmt.Sprintf(
-				"Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
-				s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
+				"Cannot delete the old certificate %s of Secret %s from Barbican: %s. See docs/reference/events.md#certificateleft",
+				s.Ref, s.Secret, cloud.Text(err)))
 			return nextIteration()
 		}
 		if !observed.kube.cleaningUp {
@@ -58,9 +60,20 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 	case plan.SetMembers:
 		if partial, ok := errors.AsType[*apply.PartialError](err); ok {
 			c.events.Event(state.service, signals.MembersRefused, partial.Error(), partial.Error())
+			state.refusedMembers = state.refusedMembers.Union(sets.New(partial.Invalid...))
 		}
 	}
 	return r.backOff(log, s, err, retry.ScheduleOf(err))
+}
+
+// postponeSubstitutes leaves the ports of substitutes to the next reconcile, after the update of one has failed or taken
+// too long. This reconcile goes on to remove the members that are leaving, and the next one reports any error.
+func (r *reconcile) postponeSubstitutes(steps []step.Step) iterationResult {
+	for _, s := range lists.Filter(steps, plan.PreparesSubstitute) {
+		r.state.retries.Hold(retry.Key(s), plan.ErrPostponed, retry.Schedule{})
+	}
+	r.requeueAfter(debounce)
+	return nextIteration()
 }
 
 // handleCreateFailure chooses the backoff after a failed request to create a load balancer. Creates have their own

@@ -29,6 +29,7 @@ var withoutEffect = map[string]string{
 	"provider-requires-serial-api-calls": "it says how things are made, not what",
 	"cascade-delete":                     "it says how things are deleted",
 	"max-shared-lb":                      "it counts when a Service joins others",
+	"max-member-nodes":                   "a lower limit removes no member: TestMemberLimit_KeepsCurrentMembers in spec",
 	"manage-security-groups":             "a group that was made stays: TestSecurityGroups_Stay",
 	"restrict":                           "it only refuses: TestRestrict_*",
 	"container-store":                    "it says how references are checked",

@@ -28,7 +28,7 @@ func (f *fixture) recordLog() func() []string {
 }
 
 func containing(lines []string, text string) []string {
-	return slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(line, text) })
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !strings.Contains(line, text) })
 }
 
 func TestRecreate_ReasonLogged(t *testing.T) {

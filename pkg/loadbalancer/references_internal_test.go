@@ -4,16 +4,16 @@ import (
 	"testing"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // An annotation is blamed only if the cloud's message has its value, and the lists lack an object of that kind.
 func TestReferences_OnlyUnknownNamedIDIsBlamed(t *testing.T) {
 	facts := spec.Facts{
-		ExternalNetworks: []tree.Network{{ID: "public", External: true}},
-		Subnets:          []tree.Subnet{{ID: "nodes", NetworkID: "private"}},
-		Ports:            []tree.Port{{ID: "vip"}},
+		ExternalNetworks: []neutron.Network{{ID: "public", External: true}},
+		Subnets:          []neutron.Subnet{{ID: "nodes", NetworkID: "private"}},
+		Ports:            []neutron.Port{{ID: "vip"}},
 	}
 	for _, tt := range []struct {
 		key, value, refused string

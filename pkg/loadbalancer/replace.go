@@ -14,7 +14,6 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/telemetry"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/cloudapi"
@@ -425,7 +424,7 @@ func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
 		state.replacements.beginAttempt(job.began, a.evidence.Requested)
 		if state.replacements.addressRejections = 0; a.Action == repair.Recreate {
 			r.forgetFailedSteps()
-			p.reportReplaced(state, a, "a new load balancer with the same address")
+			p.reportReplaced(state, a, "a new load balancer")
 		}
 	case plan.MoveFloatingIP:
 		if a.Action == repair.MoveFloatingIP {
@@ -456,7 +455,7 @@ func (p *replacer) reportReplaced(state *serviceState, a *repairAssessment, by s
 	if old := a.replacement.old; old.VIPQoSPolicyID != a.replacement.balancer.VIPQoSPolicyID {
 		state.replacements.rejectedQoSPolicy = ""
 		p.events.Event(state.service, signals.Incomplete, old.VIPQoSPolicyID, fmt.Sprintf(
-			"The replacement of load balancer %s does not have its QoS policy %s, which the credentials cannot read. Set it again with: %s. For later replacements, allow GET /v2.0/qos/policies/*",
-			old.ID, old.VIPQoSPolicyID, text.Commandf("openstack loadbalancer set --vip-qos-policy-id %s %s", old.VIPQoSPolicyID, old.Name)))
+			"The replacement of load balancer %s does not have its QoS policy %s, which the credentials cannot read. For later replacements, allow GET /v2.0/qos/policies/*. To set the policy again, see docs/reference/events.md#loadbalancerincomplete",
+			old.ID, old.VIPQoSPolicyID))
 	}
 }

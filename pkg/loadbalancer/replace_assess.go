@@ -8,12 +8,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
-	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
@@ -181,14 +179,7 @@ func (a *repairAssessment) checkClientImpact() error {
 // readTraffic classifies b's traffic according to its statistics. If fresh is true, it reads them even if the health
 // tracker has a recent result.
 func (c *Controller) readTraffic(ctx context.Context, b *tree.Balancer, fresh bool) repair.Traffic {
-	return c.health.Traffic(b, fresh, func() (tree.Statistics, error) { return c.readStatistics(ctx, b) })
-}
-
-func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree.Statistics, error) {
-	if api, ok := c.applier.Cloud.(cloudapi.StatisticsCloud); ok {
-		return api.Statistics(ctx, b.ID)
-	}
-	return tree.Statistics{}, cloud.ErrUnsupported
+	return c.health.Traffic(b, fresh, func() (tree.Statistics, error) { return c.applier.Cloud.Statistics(ctx, b.ID) })
 }
 
 // managedByCluster reports whether the load balancer belongs to this cluster. The controller repairs only load

@@ -68,6 +68,8 @@ type replacementHistory struct {
 	// candidateChangedAt is when the controller first observed the candidate's current updatedAt value.
 	// completeSince is when the candidate got all the configuration that its Services need, or zero.
 	candidateChangedAt, completeSince time.Time
+	// monitorIDs are the health monitors that the candidate had when it was last observed.
+	monitorIDs []string
 }
 
 func (h *replacementHistory) beginAttempt(at time.Time, requested bool) {
@@ -139,6 +141,10 @@ func (h *replacementHistory) recordCandidateState(a *repairAssessment) (started 
 	if h.updatedAt != b.UpdatedAt {
 		h.updatedAt, h.candidateChangedAt = b.UpdatedAt, time.Now()
 	}
+	if h.hasNewMonitor(b) {
+		h.completeSince = time.Time{}
+	}
+	h.monitorIDs = monitorIDs(b)
 	switch complete := a.missingConfig == ""; {
 	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
@@ -110,7 +111,7 @@ func (observed *observation) addSecurityRulesForCandidate() {
 	}
 	if next := observed.repair.observationOnCandidate(observed).desired.SecurityGroup; next != nil {
 		both := *observed.desired.SecurityGroup
-		both.Rules = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(both.Rules, next.Rules)), tree.RuleMatch.Compare))
+		both.Rules = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(both.Rules, next.Rules)), neutron.RuleMatch.Compare))
 		observed.desired.SecurityGroup = &both
 	}
 }

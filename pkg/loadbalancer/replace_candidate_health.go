@@ -30,10 +30,25 @@ func (a *repairAssessment) timeUntilFirstHealthChecks(history *replacementHistor
 			left = max(left, min(time.Duration(seconds)*time.Second+heartbeatPeriod, maxFirstHealthCheckWait))
 		}
 	}
-	if history.candidateID == a.candidate.ID && !history.completeSince.IsZero() {
+	if history.candidateID == a.candidate.ID && !history.completeSince.IsZero() && !history.hasNewMonitor(a.candidate) {
 		left -= time.Since(history.completeSince)
 	}
 	return left
+}
+
+// hasNewMonitor reports whether the candidate has gained a health monitor since it was last observed, as it does when a
+// Service gets another port. That monitor has not run its first checks.
+func (h *replacementHistory) hasNewMonitor(candidate *tree.Balancer) bool {
+	return slices.ContainsFunc(monitorIDs(candidate), func(id string) bool { return !slices.Contains(h.monitorIDs, id) })
+}
+
+func monitorIDs(b *tree.Balancer) (ids []string) {
+	for _, pool := range b.AllPools() {
+		if pool.MonitorID != "" {
+			ids = append(ids, pool.MonitorID)
+		}
+	}
+	return ids
 }
 
 // portHealth summarizes the health monitor's results for the members behind one port.
@@ -76,10 +91,7 @@ func (c *Controller) checkCandidateHealth(ctx context.Context, a *repairAssessme
 func (c *Controller) readPortHealth(ctx context.Context, b *tree.Balancer) (_ healthByPort, err error) {
 	var members map[string][]tree.Member
 	if hasMonitor(b) {
-		members, err = c.applier.Cloud.StatusMembers(ctx, b.ID)
-	}
-	if cloud.Forbidden(err) {
-		members, err = c.listMembers(ctx, b)
+		members, err = c.readMemberStatuses(ctx, b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the health of load balancer %s: %w", b.ID, err)
@@ -93,12 +105,14 @@ func (c *Controller) readPortHealth(ctx context.Context, b *tree.Balancer) (_ he
 	return results, nil
 }
 
-func hasMonitor(b *tree.Balancer) bool {
-	return slices.ContainsFunc(b.AllPools(), func(p *tree.Pool) bool { return p.MonitorID != "" })
-}
+func hasMonitor(b *tree.Balancer) bool { return len(monitorIDs(b)) > 0 }
 
-// listMembers returns the members of all pools by pool ID. It makes one API call per pool.
-func (c *Controller) listMembers(ctx context.Context, b *tree.Balancer) (all map[string][]tree.Member, err error) {
+// readMemberStatuses returns the members of all pools by pool ID. That takes one API call, or one for each pool if the
+// credential may not read the status tree.
+func (c *Controller) readMemberStatuses(ctx context.Context, b *tree.Balancer) (all map[string][]tree.Member, err error) {
+	if all, err = c.applier.Cloud.StatusMembers(ctx, b.ID); !cloud.Forbidden(err) {
+		return all, err
+	}
 	all = map[string][]tree.Member{}
 	for _, pool := range b.AllPools() {
 		if all[pool.ID], err = c.applier.Cloud.Members(ctx, pool.ID); err != nil {

@@ -75,7 +75,7 @@ func (c *Controller) simulateRecreation(ctx context.Context, rs *replacementSpec
 		if grant.Role == assign.Follower {
 			continue
 		}
-		next := &observation{kube: current.kube, assigned: grant, actual: grant.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}
+		next := &observation{kube: current.kube, assigned: grant, actual: grant.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups, replaced: rs.old}
 		state := c.newServiceState(current.kube.Service)
 		if rs.neverServed { // simulated at every reconcile, so reuse the Service's cached certificates and backoff
 			state.certificates = *current.certificates
@@ -124,7 +124,7 @@ func (observed *observation) simulateSharingBalancer(b tree.Balancer) *observati
 	}
 	b.ID, b.Provider, b.Provisioning, b.Listeners = "next", cmp.Or(b.Provider, old.Provider), tree.Active, nil
 	next := &observation{kube: observed.kube, assigned: observed.assigned, actual: observed.assigned.Actual, projectBalancers: observed.projectBalancers, projectGroups: observed.projectGroups}
-	next.actual.Balancer = &b
+	next.actual.Balancer, next.replaced = &b, old
 	return next
 }
 
@@ -170,7 +170,7 @@ func (c *Controller) findSLAACAddress(ctx context.Context, b *tree.Balancer) (st
 		return "", fmt.Errorf("list subnets: %w", err)
 	}
 	for _, vip := range vips {
-		if slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == vip.SubnetID && s.Automatic }) {
+		if slices.ContainsFunc(subnets, func(s neutron.Subnet) bool { return s.ID == vip.SubnetID && s.Automatic }) {
 			return vip.Address, nil
 		}
 	}
@@ -237,13 +237,13 @@ func (c *Controller) evaluateNodeSecurityGroups(ctx context.Context, observed ob
 		return neutron.Unseen, flow
 	}
 	worst = neutron.Admitted
-	filters, needed := tree.NewFilters(groups), observed.desired.SecurityGroup
+	filters, needed := neutron.NewFilters(groups), observed.desired.SecurityGroup
 	for _, port := range lists.Pointers(observed.actual.Ports) {
 		if _, ofMember := slices.BinarySearch(needed.PortIDs, port.ID); !ofMember {
 			continue
 		}
 		for _, rule := range needed.Rules {
-			verdict, checked := filters.OfPort(port).Check(neutron.FlowTo(rule.Protocol, rule.PortMin, tree.ParseRange(rule.RemotePrefix)))
+			verdict, checked := filters.OfPort(port).Check(neutron.FlowTo(rule.Protocol, rule.PortMin, neutron.ParseRange(rule.RemotePrefix)))
 			if verdict < worst && rule.PortMin != int(observed.kube.Service.Spec.HealthCheckNodePort) {
 				worst, flow = verdict, checked
 			}

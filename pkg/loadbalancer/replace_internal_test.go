@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/testing/cloudtest"
@@ -163,7 +164,7 @@ func TestCheckSafety_Passes(t *testing.T) {
 		return func(f *sharedFixture) {
 			f.owner.desired.Balancer.Listeners[0].Settings.AllowedCIDRs = []string{"192.0.2.0/24"}
 			f.rs.balancer.Provider = provider
-			f.rs.desired[0].SecurityGroup = &tree.DesiredSecurityGroup{Rules: []tree.RuleMatch{{RemotePrefix: allowed}}}
+			f.rs.desired[0].SecurityGroup = &tree.DesiredSecurityGroup{Rules: []neutron.RuleMatch{{RemotePrefix: allowed}}}
 		}
 	}
 	sharedCases[bool]{
@@ -340,8 +341,16 @@ func TestReplacementProgress(t *testing.T) {
 			f.history.candidateID, f.history.completeSince = id, since
 		}
 	}
+	withMonitorID := func(observedBefore ...string) func(*sharedFixture) {
+		return func(f *sharedFixture) {
+			monitored(f.next.ID, time.Now().Add(-time.Hour))(f)
+			f.next.Pools[0].MonitorID, f.history.monitorIDs = "monitor", observedBefore
+		}
+	}
 	sharedCases[repair.ReplacementState]{
 		"complete":                {nil, repair.Ready},
+		"a known monitor":         {withMonitorID("monitor"), repair.Ready},
+		"a new monitor":           {withMonitorID(), repair.Preparing},
 		"in ERROR":                {func(f *sharedFixture) { f.next.Provisioning = tree.Failed }, repair.Absent},
 		"failed earlier":          {func(f *sharedFixture) { f.history.failedIDs = []string{f.next.ID} }, repair.Absent},
 		"not at the original VIP": {func(f *sharedFixture) { f.next.VIP.Address = "10.0.0.7" }, repair.Absent},

@@ -51,9 +51,9 @@ func TestReplace_SLAACAddress(t *testing.T) {
 					after, events := w.shownIPv6("web"), slices.Concat(p.said(), []string{w.get("web").Status.Conditions[0].Message})
 					warning := "the address " + before + " would change"
 					if tt.changes {
-						warning = "has the address " + after + " instead of " + before
+						warning = "changed from " + before + " to " + after
 					}
-					if got := containing(containing(slices.Clone(events), warning), "SLAAC"); len(got) == 0 || (after != before) != tt.changes {
+					if got := containing(containing(events, warning), "SLAAC"); len(got) == 0 || (after != before) != tt.changes {
 						t.Errorf("got %s after %s, want %q in:\n%s", after, before, warning, strings.Join(events, "\n"))
 					}
 				})
@@ -183,7 +183,7 @@ func TestReplace_KeepsQoSPolicy(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				warned := len(containing(p.said(), "--vip-qos-policy-id "+policy)) > 0
+				warned := len(containing(p.said(), "does not have its QoS policy "+policy)) > 0
 				if (got[0].VIPQoSPolicyID != policy) != tt.lost || warned != tt.lost {
 					t.Errorf("got the policy %q, and a warning: %t", got[0].VIPQoSPolicyID, warned)
 				}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"underlay/internal/advice"
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/text"
@@ -85,9 +86,9 @@ func (observed *observation) describeBrokenState() string {
 // addRepairMessage adds a message to observed that tells the user whether the load balancer is being repaired, and why.
 func (observed *observation) addRepairMessage(history *replacementHistory) {
 	a, b := &observed.repair, observed.actual.Balancer
-	// notReplaced adds a NotReplaced warning. advice is true if the warning is only informational (see spec.Notice).
-	notReplaced := func(advice bool, format string, args ...any) {
-		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
+	// notReplaced adds a NotReplaced warning. isAdvice is true if the warning is only informational (see spec.Notice).
+	notReplaced := func(isAdvice bool, format string, args ...any) {
+		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: isAdvice, Message: fmt.Sprintf(format, args...)})
 	}
 	observed.reviseNoticesIfNeverServed()
 	if request := a.postponedUserRequest; request != nil {
@@ -151,11 +152,11 @@ func (a *repairAssessment) blockedReplacementHint() string {
 }
 
 func describeFailedAttempt(err error) string {
-	advice := "Check the settings, and ask your OpenStack administrator for the cause"
+	next := "Check the settings, and ask your OpenStack administrator for the cause"
 	if errors.Is(err, cloud.ErrQuota) {
-		advice = "Raise the quota to make room for a second load balancer"
+		next = "Raise the quota to make room for a second load balancer"
 	}
-	return fmt.Sprintf("The last attempt failed and will be retried: %s. %s", cloud.Text(err), advice)
+	return fmt.Sprintf("The last attempt failed and will be retried: %s. %s", cloud.Text(err), next)
 }
 
 // adviceForBrokenBalancer returns the end of the message about a broken load balancer: what happens next, and what the
@@ -182,29 +183,38 @@ func (a *repairAssessment) adviceForBrokenBalancer(lastFailure error) string {
 	if a.evidence.Traffic == repair.Unreadable {
 		next = ". Its statistics cannot be read; add the access rule GET /v2.0/lbaas/loadbalancers/*/stats to the credential" + askOperators
 	}
-	switch command := string(a.kubectlReplaceCommand()); {
-	case command == "":
+	if !a.acceptsReplacementRequest() {
 		return next
-	case a.evidence.AddressMovable:
-		return next + ", or replace it now: " + command
-	case rs.slaacAddress != "":
-		return next + ", or accept the downtime and a new IPv6 address, and recreate it now: " + command
-	default:
-		return next + ", or accept the downtime and recreate it now: " + command
 	}
+	return next + ". Otherwise, " + a.manualReplacement().Clause(a.repairTarget())
 }
 
-// kubectlReplaceCommand returns the kubectl command that requests a replacement, or "" if the controller would refuse
-// that request.
-func (a *repairAssessment) kubectlReplaceCommand() text.Command {
-	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
-		return ""
+// acceptsReplacementRequest reports whether the controller would act on the annotation that requests a replacement.
+func (a *repairAssessment) acceptsReplacementRequest() bool {
+	if a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
+		return false
 	}
-	if a.replacement.slaacAddress != "" && a.evidence.WorksAsDesired() {
-		return ""
+	return a.replacement.slaacAddress == "" || !a.evidence.WorksAsDesired()
+}
+
+// manualReplacement returns the repair that requests a replacement.
+func (a *repairAssessment) manualReplacement() advice.Repair {
+	cost := "the load balancer's Services are down until the new one has started"
+	switch {
+	case a.evidence.AddressMovable:
+		cost = "open connections are closed"
+	case a.replacement.slaacAddress != "":
+		cost += ", and its IPv6 address changes"
 	}
 	s := a.replacement.services[0].kube.Service
-	return text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID)
+	return advice.Restarts(text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID),
+		cost, "docs/how-to/update-a-load-balancer.md#change-the-flavor-zone-or-provider")
+}
+
+// repairTarget describes the Services of a broken load balancer. They are known to fail only if it has no current member
+// and accepts no connections. The status ERROR does not prove that, nor does a lack of traffic alone.
+func (a *repairAssessment) repairTarget() advice.Target {
+	return advice.Target{Fails: a.evidence.OnlyStaleMembers && a.evidence.Traffic != repair.Flowing, RepairedAutomatically: a.Action != repair.Keep}
 }
 
 // warnOfFailedReplacement adds a notice about err, which becomes a Warning event. It ignores plan.ErrPostponed.

@@ -337,6 +337,9 @@ func TestReplace_KeepsVIPWhileAnotherAmphoraStarts(t *testing.T) {
 	})
 }
 
+// replacementGuide is the section of the manual that messages name in place of the command that requests a replacement.
+const replacementGuide = "docs/how-to/update-a-load-balancer.md#change-the-flavor-zone-or-provider"
+
 func TestRepair_WaitsForAPerson(t *testing.T) {
 	outdate := func(w *fixture, id string) { w.cloud.StopAmphoraAgent(id); w.join(2) }
 	for name, tt := range map[string]struct {
@@ -346,7 +349,14 @@ func TestRepair_WaitsForAPerson(t *testing.T) {
 		next   string
 	}{
 		"repairs are off":       {conf: []string{"disable-auto-replace=true"}, damage: (*fixture).failFailover, next: "disable-auto-replace"},
-		"internal with traffic": {change: internal, damage: outdate, next: "kubectl annotate service --overwrite -n shop web"},
+		"internal with traffic": {change: internal, damage: outdate, next: "see docs/how-to/update-a-load-balancer.md#change-the-flavor-zone-or-provider"},
+		"repairs are off, and no member is left": {conf: []string{"disable-auto-replace=true"}, next: "run `kubectl annotate service --overwrite -n shop web", damage: func(w *fixture, id string) {
+			w.cloud.SetLoadBalancerIdle(id, true)
+			w.cloud.SetLoadBalancerStatus(id, "ERROR")
+			w.join(2)
+			w.leave(0)
+			w.leave(1)
+		}},
 		"internal with quiet connections": {change: internal, next: "cannot move", damage: func(w *fixture, id string) {
 			w.cloud.SetLoadBalancerIdle(id, true)
 			w.cloud.SetLoadBalancerOpenConnections(id, 3)
@@ -371,6 +381,9 @@ func TestRepair_WaitsForAPerson(t *testing.T) {
 				w.wantCondition("web", "False Failed", tt.next)
 				if w.balancer("web").ID != old.ID || len(containing(slices.Concat(p.said(), w.told()), tt.next)) == 0 {
 					t.Errorf("want the load balancer kept, and a warning with %q", tt.next)
+				}
+				if message := readyMessage(w.get("web")); strings.Contains(message, "kubectl") != strings.Contains(tt.next, "kubectl") {
+					t.Errorf("got %q, want a command only for a Service that is down", message)
 				}
 				w.cloud.SetLoadBalancerQuota("", "load_balancer", 2)
 				w.change("web", annotate("replace", "1"))

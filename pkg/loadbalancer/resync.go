@@ -14,6 +14,7 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
@@ -54,6 +55,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 		case <-timer.C:
 		}
 		unreconciled = c.reportUnreconciledServices(unreconciled)
+		c.findUnreadyServices(ctx)
 		idle := c.startedAt.Load() == nil
 		var err error
 		orphansDue := time.Since(lastCheck) > idleOrphanCheckPeriod && len(c.listNodes()) > 0
@@ -115,7 +117,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	if err != nil {
 		return reported, fmt.Errorf("list floating IPs: %w", err)
 	}
-	var groups []*tree.SecurityGroup
+	var groups []*neutron.SecurityGroup
 	if c.options.Config.ManageSecurityGroups {
 		if groups, err = c.inventory.Groups.Since(ctx, began); err != nil {
 			return reported, fmt.Errorf("list security groups: %w", err)

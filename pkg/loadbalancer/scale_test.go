@@ -13,7 +13,7 @@ import (
 )
 
 // TestScale_FiveHundredServices holds the calls of a large cluster, phase by
-// phase. docs/how-to/raise-the-route-limit.md#cluster-size has what the same costs the whole process.
+// phase. docs/developing/performance.md#cluster-size has what the same costs the whole process.
 func TestScale_FiveHundredServices(t *testing.T) {
 	skip.Large(t)
 	const services, nodes, ports = 500, 50, 2

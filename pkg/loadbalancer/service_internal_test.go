@@ -52,7 +52,7 @@ func TestSetStatusAndAnnotations_RecordsOnlyWhatApplies(t *testing.T) {
 	}.run(t, func(f *sharedFixture) written {
 		f.owner.intent, _ = spec.Read(f.owner.kube.Input)
 		var patch servicePatch
-		patch.setStatusAndAnnotations(f.reconcile.state, f.owner, nil)
+		new(Controller).setStatusAndAnnotations(t.Context(), &patch, f.reconcile.state, f.owner, nil)
 		annotations := patch.Metadata.Annotations
 		return written{annotations[spec.LoadBalancerID] != nil, annotations[spec.LoadBalancerSettings] != nil}
 	})
@@ -196,7 +196,7 @@ func TestSetStatusAndAnnotations_KeepsOldSettingsUntilComplete(t *testing.T) {
 		f := newSharedFixture()
 		f.owner.kube.Settings, f.owner.actual.Certificates = `{"manage-security-groups":"true"}`, tt.certificates
 		f.owner.intent, _ = spec.Read(f.owner.kube.Input)
-		new(servicePatch).setStatusAndAnnotations(f.reconcile.state, f.owner, tt.failure)
+		new(Controller).setStatusAndAnnotations(t.Context(), &servicePatch{}, f.reconcile.state, f.owner, tt.failure)
 		if got := f.reconcile.state.settings; strings.Contains(got, "manage-security-groups") != tt.want {
 			t.Errorf("%s: got %s, want the old entry: %t", name, got, tt.want)
 		}

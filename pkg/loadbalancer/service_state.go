@@ -4,9 +4,11 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/internal/health"
@@ -25,12 +27,16 @@ type serviceState struct {
 	// settingsUnsaved is true if savePreexistingSettings failed to write the load-balancer-settings annotation, and
 	// must retry. A reconcile normally writes the annotation when it ends, but not if the Service is invalid.
 	settingsUnsaved bool
+	status          statusTracker
 	retries         retry.Memory
 	certificates    certificates.Set
 	tls             tlsRollback
 	securityGroup   securityGroupTracker
 	replacements    replacementHistory
 	amphora         amphoraWait
+	nodeSearch      nodeSearchTimer
+	// refusedMembers has the addresses that Octavia has rejected as members, so that other nodes are preferred.
+	refusedMembers sets.Set[string]
 	// edited is true if the Service has changed since this process first observed it.
 	edited   bool
 	reported reportedState
@@ -53,10 +59,15 @@ type reportedState struct {
 	loggedBalancerName string
 	// operatingStatus is the load balancer's operating status at the last call of warnIfUnhealthy.
 	operatingStatus tree.Operating
-	// lastOnlineID is the ID of the last load balancer whose operating status has shown that it serves.
-	lastOnlineID string
+	outage          outageState
 	// expiryWarnings is the set of certificate expiry warnings that have been recorded, by event topic.
 	expiryWarnings map[string]bool
+	// addressChanges has the Service's series in the gauge of changed addresses.
+	addressChanges []AddressChange
+	// repairTimes has the times of the recent repairs after external changes.
+	repairTimes []time.Time
+	// backendsHash identifies the members and ports that the last call of detectBackendChange saw.
+	backendsHash uint64
 }
 
 // serviceSummary is the part of a Service's in-memory state that other goroutines are allowed to read.
@@ -69,6 +80,8 @@ type serviceSummary struct {
 	poolPorts map[string]int
 	// ignoresLocalPods is true if a reconcile has found that no pool of this version of the Service follows its pods.
 	ignoresLocalPods bool
+	// selection describes how the last reconcile chose the members.
+	selection tree.MemberSelection
 }
 
 // stateStore holds the in-memory state of each Service that this process reconciles or cleans up, by namespace/name.
@@ -148,7 +161,8 @@ func (store *stateStore) summaries() []serviceSummary {
 }
 
 func (c *Controller) newServiceState(service *v1.Service) *serviceState {
-	state := &serviceState{service: service, informerService: service}
+	state := &serviceState{service: service, informerService: service, status: newStatusTracker(service)}
+	state.reported.outage.isNew = len(service.Status.LoadBalancer.Ingress) == 0
 	state.certificates = certificates.Set{
 		Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.certificateCensus, Service: spec.ServiceOf(service), Memory: &state.retries,
 		DefaultRef: c.options.Config.DefaultTLSContainerRef, ExternalStore: c.options.Config.ContainerStore == "external",
@@ -203,6 +217,7 @@ func (state *serviceState) handleTLSFailures(observed *observation) {
 
 func (c *Controller) forgetService(state *serviceState) {
 	state.setNotReadyMetric("")
+	state.setAddressChangeMetric(nil)
 	health.ForgetOutage(spec.ServiceOf(state.service))
 	c.gates.Synced(state.service.Namespace, state.service.Name, nil)
 	c.states.forget(keyOf(state.service))

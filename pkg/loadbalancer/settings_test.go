@@ -42,6 +42,7 @@ var elsewhereTested = map[string]string{
 	"listener-tags":          "the tags of parts are not compared here: tags_test.go",
 	"replace":                "it is a request, not a setting: replace_test.go",
 	"pool-tags":              "likewise",
+	"max-member-nodes":       "a lower limit removes no member: TestMemberLimit_KeepsCurrentMembers in spec",
 	"tls-secrets":            "each Service has references of its own: certificates_test.go",
 }
 

@@ -68,7 +68,7 @@ func TestSharing_ErrorStatus(t *testing.T) {
 		pass(7 * time.Minute)
 		for _, name := range []string{"web", "api"} {
 			_, err := p.controller.EnsureLoadBalancer(t.Context(), clusterName, w.get(name), nil)
-			for _, want := range []string{"accepts connections", "-n shop web " + prefix + "replace=" + shared} {
+			for _, want := range []string{"accepts connections", replacementGuide} {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("%s: got %v, want %q in it", name, err, want)
 				}

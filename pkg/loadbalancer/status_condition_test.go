@@ -267,7 +267,7 @@ func TestEvents_AdviceToReplace(t *testing.T) {
 				defer p.end()
 				pass(3 * time.Minute)
 				warnings := containing(p.said(), "SettingIsFixed")
-				if len(containing(slices.Clone(warnings), "loadbalancer.openstack.org/replace")) == 0 {
+				if len(containing(warnings, "loadbalancer.openstack.org/replace")) == 0 {
 					t.Errorf("got %q, want a warning that names the annotation", warnings)
 				}
 				w.change("web", annotate("replace", "1"))

@@ -1,19 +1,18 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
-	"underlay/internal/endpoints"
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/internal/health"
+	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
@@ -23,35 +22,114 @@ import (
 // outageCheckTimeout limits each read that only refines a metric, because the Service's next reconcile waits for it.
 const outageCheckTimeout = 5 * time.Second
 
+// confirmHealthyAfter is how long a new Service must look healthy before it counts as having served. New members are
+// ONLINE until their first health checks have failed, and c.unready may not have the Service yet.
+const confirmHealthyAfter = podCheckPeriod + 10*time.Second
+
+// outageState is what the outage metric remembers about a Service.
+type outageState struct {
+	// last is the reason of the most recent outage, which may have ended.
+	last health.Outage
+	// isNew is true if this process has seen the Service without an address, and has not seen it serve since. After a
+	// restart, a Service with an address is assumed to have served.
+	isNew bool
+	// healthySince is when the Service began to look healthy, or zero.
+	healthySince time.Time
+	// lastOnlineID is the ID of the last load balancer whose operating status has shown that it serves.
+	lastOnlineID string
+	// noPods is the result of hasNoPods at podsCheckedAt.
+	noPods        bool
+	podsCheckedAt time.Time
+}
+
 // updateOutageMetric reports whether the load balancer forwards the Service's traffic. It makes no API call for a
 // healthy load balancer.
 func (c *Controller) updateOutageMetric(ctx context.Context, state *serviceState, observed *observation) {
-	var outage health.Outage
-	if observed.actual.Balancer != nil {
-		outage = c.findOutage(ctx, &state.reported, observed)
+	o := &state.reported.outage
+	outage := c.findOutage(ctx, o, observed)
+	o.noteServing(outage == "")
+	if o.isNew && (outage == health.Missing || outage == health.Failed) {
+		outage = "" // the not-ready gauge reports a load balancer that does not start
 	}
-	if outage != "" && c.isScaledToZero(ctx, state.service) {
-		outage = ""
+	if outage != "" && time.Since(o.podsCheckedAt) >= podCheckPeriod {
+		o.noPods, o.podsCheckedAt = c.hasNoPods(ctx, state.service), time.Now()
 	}
-	health.SetOutage(spec.ServiceOf(state.service), outage)
+	if outage != "" && o.noPods {
+		outage = health.NoPods
+	}
+	health.SetNeverServed(spec.ServiceOf(state.service), o.isNew)
+	health.SetOutage(spec.ServiceOf(state.service), o.last, outage)
+	o.last = cmp.Or(outage, o.last)
 }
 
-func (c *Controller) findOutage(ctx context.Context, reported *reportedState, observed *observation) health.Outage {
+// reportOutageEarly updates the metric during a reconcile whose load balancer is missing or broken, because such a
+// reconcile can take longer than an alert may.
+func (c *Controller) reportOutageEarly(ctx context.Context, state *serviceState, observed *observation) {
+	if observed.lacksStartedBalancer() || observed.health.Broken {
+		c.updateOutageMetric(ctx, state, observed)
+	}
+}
+
+// noteServing ends the time in which a Service is new, once it has been healthy for confirmHealthyAfter.
+func (o *outageState) noteServing(healthy bool) {
+	switch {
+	case !healthy:
+		o.healthySince = time.Time{}
+	case o.healthySince.IsZero():
+		o.healthySince = time.Now()
+	case time.Since(o.healthySince) >= confirmHealthyAfter:
+		o.isNew = false
+	}
+}
+
+func (c *Controller) findOutage(ctx context.Context, o *outageState, observed *observation) health.Outage {
+	if observed.assigned.Role == assign.Retired {
+		return "" // the load balancer serves the clients from another cluster
+	}
+	if observed.lacksStartedBalancer() {
+		return health.Missing
+	}
 	b := observed.actual.Balancer
 	if b.Serves() {
-		reported.lastOnlineID = b.ID
+		o.lastOnlineID = b.ID
 	}
 	listeners := lists.Filter(b.Listeners, func(l tree.Listener) bool { return observed.desired.Balancer.Listener(l.Key()) != nil })
 	switch {
 	case !ptr.Deref(b.AdminUp, true), slices.ContainsFunc(listeners, isDisabled):
 		return health.Disabled
-	case b.Operating == tree.Offline && reported.lastOnlineID == b.ID: // some providers always show OFFLINE
+	case b.Operating == tree.Offline && o.lastOnlineID == b.ID: // some providers always show OFFLINE
 		return health.Offline
+	case observed.isBrokenWithoutTraffic():
+		return health.Failed
+	case c.unready.has(observed.kube.Service), slices.ContainsFunc(listeners, hasEmptyPool):
+		return health.NoHealthyMember
 	case b.Operating == tree.Unhealthy && (plan.Alone(observed.desired, observed.actual) || c.mayLackHealthyMember(ctx, b, listeners)):
 		return health.NoHealthyMember
 	}
 	return ""
 }
+
+// lacksStartedBalancer reports whether the Service has no load balancer, or one that is being created or deleted or has
+// been in ERROR since its creation.
+func (observed *observation) lacksStartedBalancer() bool {
+	b := observed.actual.Balancer
+	if b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete {
+		return true
+	}
+	return observed.repair.evidence.State == repair.NeverStarted
+}
+
+// isBrokenWithoutTraffic reports whether the load balancer is broken and shows a sign of being down. A dead amphora stays
+// ONLINE, so it cannot be told from a broken load balancer that has no clients.
+func (observed *observation) isBrokenWithoutTraffic() bool {
+	e := observed.repair.evidence
+	idle := e.Traffic == repair.BrieflyIdle || e.Traffic == repair.LongIdle
+	showsOutage := idle || e.Offline || e.OnlyStaleMembers
+	return e.MayBeDown() && showsOutage
+}
+
+// hasEmptyPool reports whether the listener's pool has no members. Octavia shows such a pool as ONLINE.
+func hasEmptyPool(l tree.Listener) bool { return l.Pool != nil && len(l.Pool.Members) == 0 }
 
 func isDisabled(l tree.Listener) bool {
 	return !ptr.Deref(l.Settings.AdminUp, true) || l.Pool != nil && !ptr.Deref(l.Pool.Settings.AdminUp, true)
@@ -67,18 +145,6 @@ func (c *Controller) mayLackHealthyMember(ctx context.Context, b *tree.Balancer,
 	return err != nil || slices.ContainsFunc(listeners, func(l tree.Listener) bool {
 		return l.Pool != nil && !slices.ContainsFunc(pools[l.Pool.ID], healthy)
 	})
-}
-
-// isScaledToZero reports whether the Service is known to have no endpoints, not even unready ones. Kubernetes keeps an
-// empty EndpointSlice for such a Service. It does not use the watch of all EndpointSlices, which most clusters never
-// start.
-func (c *Controller) isScaledToZero(ctx context.Context, service *v1.Service) bool {
-	ctx, cancel := context.WithTimeout(ctx, outageCheckTimeout)
-	defer cancel()
-	all, err := endpoints.List(ctx, c.kubernetes, service)
-	// Without a selector or a slice, only the policy Local shows that the health checks depend on pods.
-	expectsPods := len(all) > 0 || len(service.Spec.Selector) > 0 || usesNodesWithLocalPolicy(service)
-	return err == nil && expectsPods && !slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return len(s.Endpoints) > 0 })
 }
 
 // reportUnreconciledServices adds the Services to the not-ready gauge that have no address and have never been

@@ -58,7 +58,7 @@ func TestNotServing_Reasons(t *testing.T) {
 				c.cause(w, w.balancer("web"))
 				w.wantNotServing("web", c.want)
 				w.pods("web")
-				w.wantNotServing("web")
+				w.wantNotServing("web", "NoPods")
 				w.wantCondition("web", "True Served", "")
 				w.pods("web", "10.244.0.5")
 				w.wantNotServing("web", c.want)
@@ -111,6 +111,64 @@ func TestNotServing_SharedLoadBalancer(t *testing.T) {
 		w.wantNotServing("guest", "NoHealthyMember")
 		w.wantNotServing("web")
 		w.cloud.AddFault(simulator.Fault{Match: "GET */status", Status: 403})
+		w.wantNotServing("web", "NoHealthyMember")
+	})
+}
+
+func TestNotServing_NoAmphoraCapacity(t *testing.T) {
+	for name, c := range map[string]struct {
+		cause func(w *fixture, id string)
+		want  string
+	}{
+		"amphora dies": {func(w *fixture, id string) {
+			w.cloud.StartHealthManager()
+			w.cloud.KillAmphora(id)
+		}, "Failed"},
+		"load balancer is deleted": {func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) }, "Missing"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+				pass(5 * time.Minute) // the Service is no longer new
+				w.cloud.SetAmphoraBootFault(simulator.BootWithoutHost)
+				c.cause(w, w.balancer("web").ID)
+				w.service("new", nil)
+				pass(time.Minute)
+				for range 10 {
+					w.wantNotServing("web", c.want)
+					w.wantNotServing("new")
+				}
+				w.cloud.SetAmphoraBootFault(simulator.NoBootFault)
+				pass(time.Hour)
+				w.wantNotServing("web")
+			})
+		})
+	}
+}
+
+func TestNotServing_ReportedWhileRecreationHangs(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		pass(5 * time.Minute)
+		w.cloud.SetAmphoraBootFault(simulator.BootWithoutAgent)
+		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+		w.wantNotServing("web", "Missing")
+	})
+}
+
+func TestNotServing_InErrorWithClients(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		pass(5 * time.Minute)
+		id := w.balancer("web").ID
+		w.cloud.SetLoadBalancerOpenConnections(id, 3)
+		w.cloud.SetLoadBalancerStatus(id, "ERROR")
+		for range 5 {
+			w.wantNotServing("web")
+		}
+	})
+}
+
+func TestNotServing_PoolWithoutMembers(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.change("web", annotate("node-selector", "role=missing"))
 		w.wantNotServing("web", "NoHealthyMember")
 	})
 }

@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,6 +36,9 @@ type servicePatch struct {
 		LoadBalancer *ingressPatch    `json:"loadBalancer,omitempty"`
 		Conditions   []conditionPatch `json:"conditions,omitempty"`
 	} `json:"status,omitzero"`
+	// publication is the load balancer status that the Service has after the patch, or nil if this controller has not
+	// chosen that status.
+	publication *publication
 }
 
 type ingressPatch struct {
@@ -87,11 +91,11 @@ func (p *servicePatch) setOrRemoveCondition(conditions []metav1.Condition, condi
 
 // setStatusAndAnnotations adds changes of the load balancer status and annotations to the patch, and returns the new
 // status. failure is the reconcile's error, if any.
-func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *observation, failure error) *v1.LoadBalancerStatus {
+func (c *Controller) setStatusAndAnnotations(ctx context.Context, p *servicePatch, state *serviceState, observed *observation, failure error) *v1.LoadBalancerStatus {
 	service := state.service
-	status, address := observed.statusToPublish(service, failure)
-	if !helpers.LoadBalancerStatusEqual(status, &service.Status.LoadBalancer) {
-		p.Status.LoadBalancer = &ingressPatch{Ingress: status.Ingress}
+	status, address := observed.statusToPublish(state.status.withPublishedStatus(service), failure)
+	if !state.status.delaysWrite(service, status) {
+		c.setStatus(ctx, p, state, observed, status, address)
 	}
 	if b := observed.actual.Balancer; b != nil && address != "" {
 		p.annotate(service, spec.LoadBalancerAddress, &address) // even if the status shows a host name
@@ -108,6 +112,20 @@ func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *ob
 	return status
 }
 
+// setStatus adds the load balancer status to the patch if it has changed, together with the record of any address that the
+// Service has lost. status and address are the results of statusToPublish.
+func (c *Controller) setStatus(ctx context.Context, p *servicePatch, state *serviceState, observed *observation, status *v1.LoadBalancerStatus, address string) {
+	if !helpers.LoadBalancerStatusEqual(status, &state.service.Status.LoadBalancer) {
+		p.Status.LoadBalancer = &ingressPatch{Ingress: status.Ingress}
+	} else if address == "" {
+		return // the status stays as it was found, whoever wrote it
+	}
+	patched := &v1.Service{Status: v1.ServiceStatus{LoadBalancer: *status}}
+	patched.Annotations = map[string]string{spec.LoadBalancerAddress: cmp.Or(address, state.service.Annotations[spec.LoadBalancerAddress])}
+	p.publication = &publication{status: status, addresses: spec.ShownAddresses(patched)}
+	c.recordAddressChanges(ctx, p, state, observed, p.publication.addresses)
+}
+
 // errLeavingBalancer means that the Service is moving to another load balancer, and still has listeners or pools on the
 // previous one.
 var errLeavingBalancer = errors.New("the Service is leaving another load balancer")
@@ -121,13 +139,14 @@ func (c *Controller) patchStatusEarly(ctx context.Context, state *serviceState, 
 	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
 		// The Service's load balancer is ACTIVE, and the first step targets something else. That step might remove the
 		// Service from its previous load balancer, so publish the new address before the old one stops working.
-		patch.setStatusAndAnnotations(state, observed, errLeavingBalancer)
+		c.setStatusAndAnnotations(ctx, &patch, state, observed, errLeavingBalancer)
 	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
 		// The Service has no address, and its cloud resources are about to be deleted. Remove its stale annotations
 		// first. Otherwise a later reconcile would conclude that they were copied from another Service's manifest.
-		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused)
+		c.setStatusAndAnnotations(ctx, &patch, state, observed, observed.assigned.Refused)
 	}
 	c.tryPatchService(ctx, state, &patch)
+	c.reportAddressChanges(state)
 }
 
 // removeConditionsAndAnnotations removes this controller's conditions and annotations from a Service after its cleanup.
@@ -149,7 +168,7 @@ func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *
 	if readyConditionOf(listed) != nil || readyConditionOf(state.service) != nil {
 		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
 	}
-	for _, conditionType := range []string{spec.ConditionExempt, stored.ConditionReplaced} {
+	for _, conditionType := range []string{spec.ConditionExempt, stored.ConditionReplaced, stored.ConditionAddressChanged} {
 		patch.setOrRemoveCondition(slices.Concat(listed.Status.Conditions, state.service.Status.Conditions), conditionType, nil)
 	}
 	if !deleted && observed != nil && assign.Served(state.service) {
@@ -181,6 +200,15 @@ func (c *Controller) tryPatchService(ctx context.Context, state *serviceState, p
 // annotations, because the service account is not allowed to write any other part of a Service. The service controller
 // writes its finalizer in the same way.
 func (c *Controller) patchService(ctx context.Context, state *serviceState, p *servicePatch) error {
+	before := state.service
+	err := c.sendPatch(ctx, state, p)
+	if err == nil && p.publication != nil {
+		state.status.recordPublication(before, p.publication)
+	}
+	return err
+}
+
+func (c *Controller) sendPatch(ctx context.Context, state *serviceState, p *servicePatch) error {
 	if p.isEmpty() {
 		return nil
 	}

@@ -33,14 +33,15 @@ func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outco
 	var patch servicePatch
 	if outcome.observed != nil {
 		outcome.err = outcome.observed.references.addAnnotationAdvice(outcome.observed.explainVIPConflicts(outcome.err))
-		res.status = patch.setStatusAndAnnotations(state, outcome.observed, outcome.err)
+		res.status = c.setStatusAndAnnotations(ctx, &patch, state, outcome.observed, outcome.err)
 	}
 	if r.shouldReportResult(outcome) {
 		patch.setReadyCondition(state, conditionForResult(state.service, outcome))
 	}
 	c.tryPatchService(ctx, state, &patch)
+	c.reportAddressChanges(state)
 	if outcome.observed != nil {
-		c.recordEventsAndSummary(ctx, r, outcome.observed, outcome.err)
+		c.recordEventsAndSummary(r, outcome.observed, outcome.err)
 		c.resetResolvedEvents(state, outcome.observed, outcome.err)
 		c.updateOutageMetric(ctx, state, outcome.observed)
 	}
@@ -112,8 +113,10 @@ func (c *Controller) recordFailure(ctx context.Context, r *reconcile, outcome it
 	var isNew bool
 	switch currentHasWaiter, nextHasWaiter := c.queue.hasWaiters(keyOf(state.service)); {
 	case message == state.reported.serviceControllerError: // the service controller retries, which increments its event's count
+		signals.NotSynced.Count()
 		return true
 	case currentHasWaiter:
+		signals.NotSynced.Count()
 		state.reported.serviceControllerError = message
 	case nextHasWaiter && !stuck: // the next reconcile would wait for another pendingTimeout before it fails
 	case r.shouldReportResult(outcome):

@@ -29,6 +29,9 @@ const (
 	// failoverWait is the longest time for which member updates are delayed. It is a little more than Octavia needs to
 	// start a failover with its default heartbeat_timeout and health_check_interval.
 	failoverWait = 75 * time.Second
+	// frozenStatisticsWait replaces failoverWait for the exchange of a NotReady member, which is not urgent, if the
+	// statistics stand still although they show open connections. Octavia can have a queue of failovers.
+	frozenStatisticsWait = 10 * time.Minute
 	// firstStatisticsPause is the time between the first two reads of the load balancer's statistics. Later pauses
 	// double.
 	firstStatisticsPause = 5 * time.Second
@@ -48,18 +51,21 @@ type amphoraWait struct {
 // If so, it schedules the next check.
 func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
 	w, b := &r.state.amphora, observed.actual.Balancer
-	if b == nil || !tree.IsAmphora(b.Provider) || !stepsOnlyAffectStoppedNodes(steps, &observed.kube) {
+	if b == nil || !tree.IsAmphora(b.Provider) || !stepsOnlyAffectStoppedNodes(steps, &observed.kube, observed.desired.Selection.Limited) {
 		*w = amphoraWait{}
 		return false
 	}
 	if w.began.IsZero() {
 		w.began = time.Now()
 	}
-	waited := time.Since(w.began)
-	if w.running || waited >= failoverWait {
+	waited, limit := time.Since(w.began), failoverWait
+	if observed.desired.Selection.Reselected && w.firstStatistics != nil && w.firstStatistics.Open > 0 {
+		limit = frozenStatisticsWait
+	}
+	if w.running || waited >= limit {
 		return false
 	}
-	switch now, err := c.readStatistics(ctx, b); {
+	switch now, err := c.applier.Cloud.Statistics(ctx, b.ID); {
 	case err != nil: // without statistics, wait until failoverWait has passed
 	case w.firstStatistics == nil:
 		w.firstStatistics = &now
@@ -67,13 +73,14 @@ func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, obser
 		w.running = true
 		return false
 	}
-	r.requeueAfter(min(max(waited, firstStatisticsPause), failoverWait-waited))
+	r.requeueAfter(min(max(waited, firstStatisticsPause), limit-waited))
 	return true
 }
 
 // stepsOnlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing
-// else on the load balancer.
-func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState) bool {
+// else on the load balancer. If limited is true, they may also add a substitute for each such member, as long as the pool
+// has another member that can serve in the meantime.
+func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, limited bool) bool {
 	if !hasStep[plan.SetMembers](steps) {
 		return false
 	}
@@ -81,7 +88,10 @@ func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState) bool {
 	onRunningNode := func(t tree.Target) bool { return !stopped[t.Address] }
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		if set, ok := s.(plan.SetMembers); ok {
-			return len(set.Added) > 0 || slices.ContainsFunc(slices.Concat(set.Changed, set.Removed), onRunningNode)
+			affected := slices.Concat(set.Changed, set.Removed)
+			serving := lists.Filter(set.Members, func(m tree.Member) bool { return onRunningNode(m.Target) && ptr.Deref(m.Weight, 1) > 0 })
+			addsOnlySubstitutes := limited && len(set.Added) <= len(affected) && len(serving) > len(set.Added)
+			return len(set.Added) > 0 && !addsOnlySubstitutes || slices.ContainsFunc(affected, onRunningNode)
 		}
 		return !step.Is[plan.SetPortGroups](s)
 	})

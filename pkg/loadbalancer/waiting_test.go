@@ -20,7 +20,7 @@ import (
 // largeCluster returns a running cluster with Services of two ports. It drops the framework's events, which would be a
 // third of the work.
 func largeCluster(t *testing.T, nodes, services int) (*fixture, *process) {
-	w := newFixture(t, nodes, on("198.18.0.0/16"))
+	w := newFixture(t, nodes, allNodesAsMembers, on("198.18.0.0/16"))
 	w.kube.PrependReactor("*", "events", func(kubetesting.Action) (bool, kuberuntime.Object, error) { return true, &v1.Event{}, nil })
 	p := w.start()
 	for i := range services {

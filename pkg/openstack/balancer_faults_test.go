@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
@@ -80,7 +81,7 @@ func balancerCalls() []balancerCall {
 		{"POST /v2.0/security-groups", false, func(x ctx, c client) error { _, err := c.CreateSecurityGroup(x, "g", "", false); return err }},
 		{"DELETE /v2.0/security-groups/{id}", true, func(x ctx, c client) error { return c.DeleteSecurityGroup(x, missing) }},
 		{"POST /v2.0/security-group-rules", false, func(x ctx, c client) error {
-			return c.CreateRules(x, missing, "", []tree.RuleMatch{{Direction: "ingress"}})
+			return c.CreateRules(x, missing, "", []neutron.RuleMatch{{Direction: "ingress"}})
 		}},
 		{"DELETE /v2.0/security-group-rules/{id}", true, func(x ctx, c client) error { return c.DeleteRule(x, missing) }},
 		{"GET /v2.0/ports", true, func(x ctx, c client) error { _, err := c.Ports(x, time.Minute); return err }},

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
@@ -128,7 +129,7 @@ func TestSecurityGroups(t *testing.T) {
 	if err != nil || created.Name != "lb-sg" || created.Description != "ours" || created.ID == "" {
 		t.Fatalf("got %+v, %v", created, err)
 	}
-	rules := []tree.RuleMatch{
+	rules := []neutron.RuleMatch{
 		{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080, RemotePrefix: "192.0.2.0/24"},
 		{Direction: "ingress", EtherType: "IPv6", Protocol: "udp", PortMin: 30053, PortMax: 30053, RemotePrefix: "2001:db8::/64"},
 		{Direction: "ingress", EtherType: "IPv4", RemoteGroupID: created.ID},
@@ -137,7 +138,7 @@ func TestSecurityGroups(t *testing.T) {
 	do(t, w.client.CreateRules(ctx, created.ID, "mark", rules))
 	do(t, w.client.CreateRules(ctx, created.ID, "mark", nil))
 	w.calls(t, map[string]int{"POST /v2.0/security-group-rules": 1})
-	if err := w.client.CreateRules(ctx, created.ID, "mark", []tree.RuleMatch{
+	if err := w.client.CreateRules(ctx, created.ID, "mark", []neutron.RuleMatch{
 		{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 1, PortMax: 2}, rules[0],
 	}); !errors.Is(err, cloud.ErrInvalid) {
 		t.Errorf("a rule twice: got %v, want cloud.ErrInvalid", err)
@@ -146,7 +147,7 @@ func TestSecurityGroups(t *testing.T) {
 	if err != nil || len(found) != 1 || found[0].ID != created.ID {
 		t.Fatalf("got %+v, %v; want the created one", found, err)
 	}
-	var got []tree.RuleMatch
+	var got []neutron.RuleMatch
 	for _, rule := range found[0].Rules {
 		if rule.Direction == "ingress" {
 			got = append(got, rule.RuleMatch)
@@ -155,7 +156,7 @@ func TestSecurityGroups(t *testing.T) {
 			t.Errorf("got %+v, want our mark", rule)
 		}
 	}
-	anyOrder := cmpopts.SortSlices(func(a, b tree.RuleMatch) bool { return a.EtherType+a.Protocol < b.EtherType+b.Protocol })
+	anyOrder := cmpopts.SortSlices(func(a, b neutron.RuleMatch) bool { return a.EtherType+a.Protocol < b.EtherType+b.Protocol })
 	if diff := gocmp.Diff(rules, got, anyOrder); diff != "" {
 		t.Errorf("rules, none of the second call (-want +got):\n%s", diff)
 	}
@@ -214,10 +215,10 @@ func TestPortsOfLoadBalancers(t *testing.T) {
 	})
 }
 
-func (c *testCloud) balancerPort(t *testing.T, id string) tree.Port {
+func (c *testCloud) balancerPort(t *testing.T, id string) neutron.Port {
 	t.Helper()
 	ports, err := c.client.Ports(t.Context(), time.Minute)
-	at := slices.IndexFunc(ports, func(p tree.Port) bool { return p.ID == id })
+	at := slices.IndexFunc(ports, func(p neutron.Port) bool { return p.ID == id })
 	if err != nil || at < 0 {
 		t.Fatalf("got %v, %v; want %s among them", ports, err, id)
 	}
@@ -230,7 +231,7 @@ func TestNetworks_Cached(t *testing.T) {
 		ctx := t.Context()
 		for range 2 {
 			networks, err := w.client.ExternalNetworks(ctx)
-			want := []tree.Network{{ID: w.External.ID, Name: "public", External: true, SubnetIDs: w.External.SubnetIDs}}
+			want := []neutron.Network{{ID: w.External.ID, Name: "public", External: true, SubnetIDs: w.External.SubnetIDs}}
 			if diff := gocmp.Diff(want, networks); err != nil || diff != "" {
 				t.Errorf("networks: %v (-want +got):\n%s", err, diff)
 			}
@@ -262,12 +263,12 @@ func TestSpellings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	do(t, w.client.CreateRules(ctx, group.ID, "", []tree.RuleMatch{
+	do(t, w.client.CreateRules(ctx, group.ID, "", []neutron.RuleMatch{
 		{Direction: "ingress", EtherType: "IPv4", Protocol: "6", PortMin: 1, PortMax: 1, RemotePrefix: "192.0.2.0/24"},
 	}))
 	found, err := w.client.SecurityGroups(ctx, "g")
-	if err != nil || !slices.ContainsFunc(found[0].Rules, func(r tree.Rule) bool {
-		return r.RuleMatch == tree.RuleMatch{
+	if err != nil || !slices.ContainsFunc(found[0].Rules, func(r neutron.GroupRule) bool {
+		return r.RuleMatch == neutron.RuleMatch{
 			Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 1, PortMax: 1, RemotePrefix: "192.0.2.0/24",
 		}
 	}) {

@@ -46,17 +46,18 @@ type barbicanSecret struct {
 }
 
 const (
-	opaque = "opaque"
-	// secretPage is the largest page that Barbican returns by default (barbican/common/config.py, max_limit_paging).
-	secretPage = 100
+	secretTypeOpaque = "opaque"
+	// secretPageSize is the largest page that Barbican returns by default (barbican/common/config.py, max_limit_paging).
+	secretPageSize = 100
 )
 
-// modeOf returns "DIGEST ISSUED EXPIRES SECRET", at most 255 characters.
-func modeOf(c tree.Certificate) string {
+// encodeMode returns the value that is stored in the secret's mode field: "DIGEST ISSUED EXPIRES SECRET". The field
+// holds at most 255 characters.
+func encodeMode(c tree.Certificate) string {
 	return c.Digest + " " + c.Issued.UTC().Format(time.RFC3339) + " " + c.Expires.UTC().Format(time.RFC3339) + " " + c.Secret
 }
 
-// toTree returns false for a secret that is not a certificate of a Service.
+// toTree converts the secret to a certificate. It returns false if the secret is not the certificate of a Service.
 func (s barbicanSecret) toTree() (tree.Certificate, bool) {
 	words := strings.Fields(s.Mode)
 	if owner.ServiceOfCertificate(s.Name) == "" || len(words) != 4 {
@@ -71,7 +72,7 @@ func (s barbicanSecret) toTree() (tree.Certificate, bool) {
 
 // StoredCertificates implements cloudapi.Certificates.
 func (c *Client) StoredCertificates(ctx context.Context, name string) ([]tree.Certificate, error) {
-	query := url.Values{"secret_type": {opaque}, "limit": {strconv.Itoa(secretPage)}}
+	query := url.Values{"secret_type": {secretTypeOpaque}, "limit": {strconv.Itoa(secretPageSize)}}
 	if name != "" {
 		query.Set("name", name)
 	}
@@ -93,7 +94,7 @@ func (c *Client) StoreCertificate(ctx context.Context, desired tree.Certificate,
 	err = c.session.Send(ctx, session.Request{
 		Op: opSecretCreate, Service: keyManager, Path: []string{"secrets"}, Into: &created,
 		Body: barbicanSecret{
-			Name: desired.Name, Type: opaque, Algorithm: desired.Owner, Mode: modeOf(desired),
+			Name: desired.Name, Type: secretTypeOpaque, Algorithm: desired.Owner, Mode: encodeMode(desired),
 			Payload: base64.StdEncoding.EncodeToString(pkcs12), Content: "application/octet-stream", Encoding: "base64",
 		},
 	})

@@ -4,21 +4,21 @@ package openstack
 // when the object is created.
 type body map[string]any
 
-// setTo adds a field unless its value is nil.
-func setTo[T any](in body, key string, value *T) {
+// setIfNotNil sets a field unless the value is nil.
+func setIfNotNil[T any](in body, key string, value *T) {
 	if value != nil {
 		in[key] = *value
 	}
 }
 
-// setText adds a text that is not empty.
-func setText(in body, key, value string) {
+// setIfNotEmpty sets a field unless the value is "".
+func setIfNotEmpty(in body, key, value string) {
 	if value != "" {
 		in[key] = value
 	}
 }
 
-// setOrClear adds a text, null for "" (none).
+// setOrClear sets a field unless the value is nil. It sends "" as null, which clears the field.
 func setOrClear(in body, key string, value *string) {
 	switch {
 	case value == nil:
@@ -29,14 +29,15 @@ func setOrClear(in body, key string, value *string) {
 	}
 }
 
-// setList adds a list unless it is nil.
+// setList sets a field unless the list is nil.
 func setList(in body, key string, values []string) {
 	if values != nil {
 		in[key] = values
 	}
 }
 
-// setListOrDefault adds a list, null for an empty one: the service's default.
+// setListOrDefault sets a field unless the list is nil. It sends an empty list as null, which selects the service's
+// default.
 func setListOrDefault(in body, key string, values []string) {
 	switch {
 	case values == nil:
@@ -47,9 +48,9 @@ func setListOrDefault(in body, key string, values []string) {
 	}
 }
 
-// withoutNone removes the fields that mean "none" from an object that is being created. That is the default there, and
-// older services accept neither the field nor null.
-func (b body) withoutNone() body {
+// withoutEmptyFields removes nulls, empty lists and empty maps from the body of a create request. They are the default
+// for a new object anyway, and older services accept neither the field nor null.
+func (b body) withoutEmptyFields() body {
 	for key, value := range b {
 		switch v := value.(type) {
 		case nil:

@@ -11,14 +11,14 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// nodesForRegion is how many Nodes are read to find their region.
-const nodesForRegion = 500
+// maxNodesForRegionSearch limits the number of Nodes that are read to find the cluster's region.
+const maxNodesForRegionSearch = 500
 
-// NodesOf returns Options.Nodes for a cluster. It reads the API server, because the first call to the cloud can come
-// before any informer has synced.
+// NodesOf returns a function for Options.Nodes that lists the cluster's Nodes. The function queries the API server
+// directly, because the first call to the cloud can come before any informer has synced.
 func NodesOf(cluster kubernetes.Interface) func(context.Context) ([]session.Node, error) {
 	return func(ctx context.Context) ([]session.Node, error) {
-		list, err := cluster.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: nodesForRegion})
+		list, err := cluster.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: maxNodesForRegionSearch})
 		if err != nil {
 			return nil, fmt.Errorf("list nodes: %w", err)
 		}

@@ -7,13 +7,14 @@ import (
 	"net/url"
 	"time"
 
-	"underlay/internal/timestamp"
+	"underlay/internal/cloud"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
 
-// CreationTimes returns when the project's load balancers, floating IPs, security groups and servers were created, by
-// ID. An object without a time has the zero time. With an error, it returns what it could read. Four calls.
+// CreationTimes returns the creation times of the project's load balancers, floating IPs, security groups and servers,
+// by ID. An object without a creation time has the zero time. It makes four list calls. If some fail, it returns the
+// results of the others together with the error.
 func (c *Client) CreationTimes(ctx context.Context) (map[string]time.Time, error) {
 	type entry struct {
 		ID        string `json:"id"`
@@ -23,7 +24,7 @@ func (c *Client) CreationTimes(ctx context.Context) (map[string]time.Time, error
 	}
 	fields := url.Values{"fields": {"id", "created_at"}}
 	times := map[string]time.Time{}
-	var unread []error
+	var errs []error
 	for _, listing := range []session.Listing{
 		{Op: opBalancerList, Service: octaviaService, Path: []string{"lbaas", "loadbalancers"}, ProjectScoped: true},
 		{Op: opFloatingIPList, Service: network, Path: []string{"floatingips"}, Query: fields, ProjectScoped: true},
@@ -31,15 +32,15 @@ func (c *Client) CreationTimes(ctx context.Context) (map[string]time.Time, error
 		{Op: opServerList, Service: compute, Path: []string{"servers", "detail"}, Key: "servers"},
 	} {
 		found, err := session.Collect[entry](ctx, c.session, listing)
-		unread = append(unread, err)
+		errs = append(errs, err)
 		for _, e := range found {
-			times[e.ID] = timestamp.Parse(cmp.Or(e.CreatedAt, e.Created))
+			times[e.ID] = cloud.ParseTime(cmp.Or(e.CreatedAt, e.Created))
 		}
 	}
-	return times, errors.Join(unread...)
+	return times, errors.Join(errs...)
 }
 
-// DatedMembers is Members, and returns when each member was created, by ID. One call.
+// DatedMembers is like Members, but also returns the creation time of each member, by ID. It makes one list call.
 func (c *Client) DatedMembers(ctx context.Context, poolID string) ([]tree.Member, map[string]time.Time, error) {
 	type entry struct {
 		octaviaMember
@@ -55,7 +56,7 @@ func (c *Client) DatedMembers(ctx context.Context, poolID string) ([]tree.Member
 	times := map[string]time.Time{}
 	for _, e := range found {
 		members = append(members, e.octaviaMember)
-		times[e.ID] = timestamp.Parse(e.CreatedAt)
+		times[e.ID] = cloud.ParseTime(e.CreatedAt)
 	}
 	return membersToTree(members), times, nil
 }

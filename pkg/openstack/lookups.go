@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"net/url"
 
-	"underlay/pkg/loadbalancer/tree"
+	"underlay/internal/neutron"
 	"underlay/pkg/openstack/session"
 )
 
-// The calls of this file look up what cloud.conf names. The controllers make none of them, and of their access rules
-// only that for networks allows one.
+// The calls in this file look up the resources that cloud.conf refers to. The controllers make none of them, and the
+// controllers' access rules allow only the list of networks.
 var (
 	opBalancerFlavorList = session.Operation{Name: "loadbalancer_flavor_list", Method: http.MethodGet, Optional: true}
 	opBalancerZoneList   = session.Operation{Name: "loadbalancer_zone_list", Method: http.MethodGet, Optional: true}
@@ -39,14 +39,14 @@ func (c *Client) BalancerZones(ctx context.Context) ([]Offer, error) {
 }
 
 // Networks returns the ID and the name of every network that the credentials see.
-func (c *Client) Networks(ctx context.Context) ([]tree.Network, error) {
+func (c *Client) Networks(ctx context.Context) ([]neutron.Network, error) {
 	return session.Convert(ctx, c.session, session.Listing{
 		Op: opNetworkList, Service: network, Path: []string{"networks"}, Query: url.Values{"fields": {"id", "name"}},
-	}, func(n *neutronNetwork) *tree.Network { return &tree.Network{ID: n.ID, Name: n.Name} })
+	}, func(n *neutronNetwork) *neutron.Network { return &neutron.Network{ID: n.ID, Name: n.Name} })
 }
 
-// KeyManagerName returns the name of an object in Barbican's collection "secrets" or "containers". It asks the Barbican
-// of the catalog, and reads no payload.
+// KeyManagerName returns the name of an object in Barbican. collection is "secrets" or "containers". It calls the
+// Barbican endpoint in the service catalog, and does not read the payload.
 func (c *Client) KeyManagerName(ctx context.Context, collection, id string) (string, error) {
 	var found struct{ Name string }
 	err := c.session.Send(ctx, session.Request{Op: opSecretGet, Service: keyManager, Path: []string{collection, id}, Into: &found})

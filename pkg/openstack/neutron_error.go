@@ -9,16 +9,18 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// neutronClass returns the class of a response whose status is misleading, or nil. Neutron's own 404 has an error type
-// (neutron_lib/exceptions: PortNotFound, …); that of a gateway in front of it does not.
-func neutronClass(resp session.ErrorResponse) error {
+// classifyNeutronError returns the error class of a response whose status code is misleading, or nil. A 404 from
+// Neutron itself has an error type such as PortNotFound (neutron_lib/exceptions). A 404 without one comes from a
+// gateway in front of Neutron, and does not mean that the object is deleted.
+func classifyNeutronError(resp session.ErrorResponse) error {
 	if resp.Status == http.StatusNotFound && !isErrorTypeName(resp.Kind) {
 		return cloud.ErrUnavailable
 	}
 	return nil
 }
 
-// routerError is neutronClass for calls that gophercloud makes.
+// routerError applies the rule of classifyNeutronError to a router call, which goes through gophercloud's routers
+// package.
 func routerError(err error) error {
 	var cloudErr *cloud.Error
 	if errors.As(err, &cloudErr) && cloudErr.Status == http.StatusNotFound && errors.Is(cloudErr.Class, cloud.ErrNotFound) && !isErrorTypeName(cloudErr.Type) {

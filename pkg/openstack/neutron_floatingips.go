@@ -50,9 +50,7 @@ func (f neutronFloatingIP) toTree() tree.FloatingIP {
 	}
 }
 
-var _ cloudapi.ConditionalCloud = (*Client)(nil)
-
-// FloatingIPs implements cloudapi.Cloud. A Neutron without the extension router has none.
+// FloatingIPs implements cloudapi.Cloud. It returns an empty list if Neutron lacks the router extension.
 func (c *Client) FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error) {
 	found, err := c.listFloatingIPs(ctx, portID)
 	if cloud.IgnoreNotFound(err) != nil {
@@ -63,8 +61,19 @@ func (c *Client) FloatingIPs(ctx context.Context, portID string) ([]tree.Floatin
 	return out, nil
 }
 
-// listFloatingIPs asks for those of a port in every project: an administrator may attach a floating IP to the port of
-// another project (neutron/db/l3_db.py, _internal_fip_assoc_data).
+// FindFloatingIP returns the floating IP with an ID, or nil if it does not exist. It uses a filtered list, so that the
+// credential's access rules need not allow reading a floating IP by ID.
+func (c *Client) FindFloatingIP(ctx context.Context, id string) (*tree.FloatingIP, error) {
+	found, err := session.Collect[neutronFloatingIP](ctx, c.session, floatingIPListing(url.Values{"id": {id}}))
+	if f := lists.First(found, func(f neutronFloatingIP) bool { return f.ID == id }); f != nil && err == nil {
+		return new(f.toTree()), nil
+	}
+	return nil, cloud.IgnoreNotFound(err)
+}
+
+// listFloatingIPs returns the floating IPs of a port or, if portID is "", those of the project. The search by port
+// covers all projects, because an administrator may attach a floating IP to another project's port
+// (neutron/db/l3_db.py, _internal_fip_assoc_data).
 func (c *Client) listFloatingIPs(ctx context.Context, portID string) ([]neutronFloatingIP, error) {
 	if portID != "" {
 		found, err := session.Collect[neutronFloatingIP](ctx, c.session, floatingIPListing(url.Values{"port_id": {portID}}))
@@ -86,18 +95,18 @@ func floatingIPListing(query url.Values) session.Listing {
 
 // CreateFloatingIP implements cloudapi.Cloud.
 func (c *Client) CreateFloatingIP(ctx context.Context, wanted cloudapi.FloatingIPRequest) (tree.FloatingIP, error) {
-	created := body{"floating_network_id": wanted.NetworkID}
-	setText(created, "subnet_id", wanted.SubnetID)
-	setText(created, "floating_ip_address", wanted.Address)
-	setText(created, "port_id", wanted.PortID)
-	setText(created, "fixed_ip_address", wanted.FixedIP)
-	setText(created, "description", wanted.Description)
-	out, err := c.floatingIP(ctx, session.Request{Op: opFloatingIPCreate, Path: []string{"floatingips"}, Body: body{"floatingip": created}})
+	fields := body{"floating_network_id": wanted.NetworkID}
+	setIfNotEmpty(fields, "subnet_id", wanted.SubnetID)
+	setIfNotEmpty(fields, "floating_ip_address", wanted.Address)
+	setIfNotEmpty(fields, "port_id", wanted.PortID)
+	setIfNotEmpty(fields, "fixed_ip_address", wanted.FixedIP)
+	setIfNotEmpty(fields, "description", wanted.Description)
+	out, err := c.floatingIP(ctx, session.Request{Op: opFloatingIPCreate, Path: []string{"floatingips"}, Body: body{"floatingip": fields}})
 	var cloudErr *cloud.Error
 	switch {
 	case !errors.As(err, &cloudErr):
 	case errors.Is(cloudErr.Class, cloud.ErrNotFound) && cloudErr.Type != "PortNotFound":
-		cloudErr.Class = cloud.ErrInvalid // the network or subnet that the user chose does not exist; observing again does not help
+		cloudErr.Class = cloud.ErrInvalid // The network or subnet that the user chose does not exist, so a retry cannot help.
 	case errors.Is(cloudErr.Class, cloud.ErrDenied) && strings.Contains(cloudErr.Message, "floating_ip_address"):
 		cloudErr.Message += " (the project has no floating IP " + wanted.Address + ", and only admins may choose the address of a new one)"
 	}
@@ -109,9 +118,9 @@ func (c *Client) UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, 
 	return c.updateFloatingIP(ctx, id, nil, to, description)
 }
 
-// UpdateUnchangedFloatingIP implements cloudapi.ConditionalCloud.
+// UpdateUnchangedFloatingIP implements cloudapi.Cloud.
 func (c *Client) UpdateUnchangedFloatingIP(ctx context.Context, seen tree.FloatingIP, to *tree.VIP, description *string) (now tree.FloatingIP, err error) {
-	err = c.whileUnchanged(ctx, seen, func(revision *int) (err error) {
+	err = c.writeIfUnchanged(ctx, seen, func(revision *int) (err error) {
 		now, err = c.updateFloatingIP(ctx, seen.ID, revision, to, description)
 		return err
 	})
@@ -123,10 +132,10 @@ func (c *Client) updateFloatingIP(ctx context.Context, id string, revision *int,
 	if to != nil {
 		setOrClear(wanted, "port_id", &to.PortID)
 		if to.PortID != "" {
-			setText(wanted, "fixed_ip_address", to.Address)
+			setIfNotEmpty(wanted, "fixed_ip_address", to.Address)
 		}
 	}
-	setTo(wanted, "description", description)
+	setIfNotNil(wanted, "description", description)
 	return c.floatingIP(ctx, session.Request{Op: opFloatingIPUpdate, Path: []string{"floatingips", id}, Revision: revision, Body: body{"floatingip": wanted}})
 }
 
@@ -135,19 +144,21 @@ func (c *Client) DeleteFloatingIP(ctx context.Context, id string) error {
 	return c.session.Send(ctx, session.Request{Op: opFloatingIPDelete, Service: network, Path: []string{"floatingips", id}})
 }
 
-// DeleteUnchangedFloatingIP implements cloudapi.ConditionalCloud.
+// DeleteUnchangedFloatingIP implements cloudapi.Cloud.
 func (c *Client) DeleteUnchangedFloatingIP(ctx context.Context, seen tree.FloatingIP) error {
-	return c.whileUnchanged(ctx, seen, func(revision *int) error {
+	return c.writeIfUnchanged(ctx, seen, func(revision *int) error {
 		return c.session.Send(ctx, session.Request{Op: opFloatingIPDelete, Service: network, Path: []string{"floatingips", seen.ID}, Revision: revision})
 	})
 }
 
-// conditionalWrites is how often a write is sent with If-Match. The revision also rises when the backend writes the status
-// of a floating IP, so a refusal does not prove a change. After that many refusals, a read just before the write has to do.
-const conditionalWrites = 2
+// maxConditionalWrites is the number of times that a write is tried with If-Match. A rejection does not prove that
+// somebody changed the floating IP, because the revision also increases when the backend updates its status. After this
+// many rejections, the write is sent unconditionally, directly after a read that shows no change.
+const maxConditionalWrites = 2
 
-// whileUnchanged calls write with a revision at which the floating IP was as seen.
-func (c *Client) whileUnchanged(ctx context.Context, seen tree.FloatingIP, write func(revision *int) error) (err error) {
+// writeIfUnchanged calls write with a revision number at which the floating IP was equal to seen. It returns
+// cloud.ErrBusy if the floating IP has changed.
+func (c *Client) writeIfUnchanged(ctx context.Context, seen tree.FloatingIP, write func(revision *int) error) (err error) {
 	var known *neutronFloatingIP
 	if last := c.lastFloatingIPs.Load(); last != nil {
 		known = lists.First(*last, func(f neutronFloatingIP) bool { return f.ID == seen.ID && f.toTree() == seen })
@@ -157,7 +168,7 @@ func (c *Client) whileUnchanged(ctx context.Context, seen tree.FloatingIP, write
 			return err
 		}
 	}
-	for range conditionalWrites {
+	for range maxConditionalWrites {
 		var answer *cloud.Error
 		if err := write(&known.Revision); !errors.As(err, &answer) || answer.Status != http.StatusPreconditionFailed {
 			return err
@@ -169,7 +180,8 @@ func (c *Client) whileUnchanged(ctx context.Context, seen tree.FloatingIP, write
 	return write(nil)
 }
 
-// readUnchanged reads a floating IP, and fails unless it is as seen. It lists, because access rules need allow no other read.
+// readUnchanged reads a floating IP, and returns an error if it differs from seen. It uses a filtered list, so that the
+// credential's access rules need not allow reading a floating IP by ID.
 func (c *Client) readUnchanged(ctx context.Context, seen tree.FloatingIP) (*neutronFloatingIP, error) {
 	found, err := session.Collect[neutronFloatingIP](ctx, c.session, floatingIPListing(url.Values{"floating_ip_address": {seen.Address}}))
 	switch now := lists.First(found, func(f neutronFloatingIP) bool { return f.ID == seen.ID }); {

@@ -36,3 +36,21 @@ func TestFloatingIPs_ConditionalWrites(t *testing.T) {
 		t.Errorf("again: got %v, want cloud.ErrNotFound", err)
 	}
 }
+
+func TestFindFloatingIP(t *testing.T) {
+	w := newCloud(t, simulator.Options{}, 0)
+	external, _ := w.outside()
+	w.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: external.ID})
+	wanted := w.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: external.ID})
+	if got, err := w.client.FindFloatingIP(t.Context(), wanted.ID); err != nil || got == nil || got.Address != wanted.Address {
+		t.Errorf("got %v, %v, want %s", got, err, wanted.Address)
+	}
+	do(t, w.client.DeleteFloatingIP(t.Context(), wanted.ID))
+	if got, err := w.client.FindFloatingIP(t.Context(), wanted.ID); err != nil || got != nil {
+		t.Errorf("after the deletion: got %v, %v", got, err)
+	}
+	w.AddFault(simulator.Fault{Match: "GET /v2.0/floatingips*", Status: http.StatusForbidden})
+	if _, err := w.client.FindFloatingIP(t.Context(), wanted.ID); !errors.Is(err, cloud.ErrDenied) {
+		t.Errorf("got %v, want cloud.ErrDenied", err)
+	}
+}

@@ -8,8 +8,8 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// RouterInterfaceOwners returns the device owners of a router's interfaces. They are how a member of the project tells
-// an HA or a distributed router: only administrators see the router's own attributes for that.
+// RouterInterfaceOwners returns the device owners of a router's interfaces. They show whether the router is highly
+// available or distributed. The router's own attributes for that are visible only to administrators.
 func (c *Client) RouterInterfaceOwners(ctx context.Context, routerID string) ([]string, error) {
 	if err := session.CheckID(routerID); err != nil {
 		return nil, err
@@ -23,7 +23,8 @@ func (c *Client) RouterInterfaceOwners(ctx context.Context, routerID string) ([]
 	return slices.Compact(owners), err
 }
 
-// RouterSNAT returns the external network of a router, or "", and whether it translates source addresses there.
+// RouterSNAT returns the ID of a router's external network, or "" if it has no gateway, and whether SNAT is enabled on
+// the gateway.
 func (c *Client) RouterSNAT(ctx context.Context, routerID string) (networkID string, enabled bool, err error) {
 	var resp struct {
 		Router struct {

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
-	"underlay/pkg/openstack/session"
 )
 
 // Gateways implements cloudapi.Cloud.
@@ -32,10 +32,10 @@ func (c *Client) Gateways(ctx context.Context, subnetID string) (tree.Gateways, 
 			continue
 		}
 		seen[port.DeviceID] = true
-		network, err := c.gatewayOf(ctx, port.DeviceID)
+		network, _, err := c.RouterSNAT(ctx, port.DeviceID)
 		switch {
 		case errors.Is(err, cloud.ErrNotFound), errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err):
-			out.Complete = false // it belongs to another project
+			out.Complete = false // The router belongs to another project.
 		case err != nil:
 			return tree.Gateways{}, err
 		case network != "" && !slices.Contains(out.NetworkIDs, network):
@@ -46,8 +46,8 @@ func (c *Client) Gateways(ctx context.Context, subnetID string) (tree.Gateways, 
 }
 
 // sortByGateway puts the router that has the subnet's gateway address first: the load balancer's replies go through it.
-func sortByGateway(ports []interfacePort, subnetID string, subnets []tree.Subnet) {
-	at := slices.IndexFunc(subnets, func(s tree.Subnet) bool { return s.ID == subnetID })
+func sortByGateway(ports []interfacePort, subnetID string, subnets []neutron.Subnet) {
+	at := slices.IndexFunc(subnets, func(s neutron.Subnet) bool { return s.ID == subnetID })
 	rank := func(p interfacePort) int {
 		if at >= 0 && slices.ContainsFunc(p.FixedIPs, func(ip fixedIP) bool { return canonicalAddress(ip.Address) == subnets[at].Gateway }) {
 			return 0
@@ -57,22 +57,4 @@ func sortByGateway(ports []interfacePort, subnetID string, subnets []tree.Subnet
 	slices.SortFunc(ports, func(a, b interfacePort) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.DeviceID, b.DeviceID))
 	})
-}
-
-// gatewayOf returns the external network of a router, or "".
-func (c *Client) gatewayOf(ctx context.Context, routerID string) (string, error) {
-	var resp struct {
-		Router struct {
-			Gateway *struct {
-				Network string `json:"network_id"`
-			} `json:"external_gateway_info"`
-		} `json:"router"`
-	}
-	err := c.session.Send(ctx, session.Request{
-		Op: opRouterGet, Service: network, Path: []string{"routers", routerID}, Query: url.Values{"fields": {"external_gateway_info"}}, Into: &resp,
-	})
-	if err != nil || resp.Router.Gateway == nil {
-		return "", err
-	}
-	return resp.Router.Gateway.Network, nil
 }

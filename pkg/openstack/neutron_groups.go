@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/internal/timestamp"
-	"underlay/pkg/loadbalancer/tree"
+	"underlay/internal/neutron"
 	"underlay/pkg/openstack/session"
 )
 
@@ -39,9 +38,9 @@ type neutronGroup struct {
 
 var groupFields = []string{"id", "name", "description", "security_group_rules", "stateful", "revision_number", "created_at"}
 
-// groupCreationTime is how much later than a group the rules from the same database transaction can be dated. Neutron's
-// timestamps have whole seconds.
-const groupCreationTime = 2 * time.Second
+// groupCreationWindow is the largest difference between the creation times of a security group and of a rule that
+// Neutron created in the same database transaction. Neutron's timestamps have a resolution of one second.
+const groupCreationWindow = 2 * time.Second
 
 type neutronRule struct {
 	ID           string `json:"id"`
@@ -57,12 +56,12 @@ type neutronRule struct {
 	CreatedAt    string `json:"created_at"`
 }
 
-// protocolNames are the protocols that may be given by number
+// protocolNames maps protocol numbers to names, because a rule may use either form
 // (https://docs.openstack.org/api-ref/network/v2/#security-group-rules-security-group-rules).
 var protocolNames = map[string]string{"6": "tcp", "17": "udp", "132": "sctp"}
 
-func (r neutronRule) toTree() tree.Rule {
-	out := tree.Rule{ID: r.ID, Description: r.Description, RemoteAddressGroupID: r.AddressGroup, RuleMatch: tree.RuleMatch{
+func (r neutronRule) toTree() neutron.GroupRule {
+	out := neutron.GroupRule{ID: r.ID, Description: r.Description, RemoteAddressGroupID: r.AddressGroup, RuleMatch: neutron.RuleMatch{
 		Direction: r.Direction, EtherType: r.EtherType, Protocol: r.Protocol, PortMin: r.PortMin, PortMax: r.PortMax,
 		RemotePrefix: canonicalPrefix(r.RemotePrefix), RemoteGroupID: r.RemoteGroup,
 	}}
@@ -74,26 +73,27 @@ func (r neutronRule) toTree() tree.Rule {
 
 func (g neutronGroup) version() (string, int) { return g.ID, g.Revision }
 
-func (g neutronGroup) toTree() tree.SecurityGroup {
-	out := tree.SecurityGroup{
+func (g neutronGroup) toTree() neutron.SecurityGroup {
+	out := neutron.SecurityGroup{
 		ID: g.ID, Name: g.Name, Description: g.Description,
-		Rules: make([]tree.Rule, 0, len(g.Rules)), Stateless: g.Stateful != nil && !*g.Stateful,
+		Rules: make([]neutron.GroupRule, 0, len(g.Rules)), Stateless: g.Stateful != nil && !*g.Stateful,
 	}
-	created := timestamp.Parse(g.CreatedAt)
+	created := cloud.ParseTime(g.CreatedAt)
 	for _, listed := range g.Rules {
 		rule := listed.toTree()
-		rule.CreatedWithGroup = !created.IsZero() && timestamp.Parse(listed.CreatedAt).Sub(created).Abs() <= groupCreationTime
+		rule.CreatedAt = cloud.ParseTime(listed.CreatedAt)
+		rule.CreatedWithGroup = !created.IsZero() && rule.CreatedAt.Sub(created).Abs() <= groupCreationWindow
 		out.Rules = append(out.Rules, rule)
 	}
-	slices.SortFunc(out.Rules, func(a, b tree.Rule) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out.Rules, func(a, b neutron.GroupRule) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 
 // LacksSecurityGroups reports whether the last list of security groups found that Neutron has no such API.
-func (c *Client) LacksSecurityGroups() bool { return c.noGroups.Load() }
+func (c *Client) LacksSecurityGroups() bool { return c.lacksGroups.Load() }
 
 // SecurityGroups implements cloudapi.Cloud. With enable_security_group=False Neutron has no such API, and so no groups.
-func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error) {
+func (c *Client) SecurityGroups(ctx context.Context, name string) ([]neutron.SecurityGroup, error) {
 	query, read := url.Values{"fields": groupFields}, c.groups.read
 	if name != "" {
 		query.Set("name", name)
@@ -105,40 +105,40 @@ func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.Securi
 	if cloud.IgnoreNotFound(err) != nil {
 		return nil, err
 	}
-	c.noGroups.Store(err != nil)
+	c.lacksGroups.Store(err != nil)
 	if len(found) > 0 {
-		c.groupKinds.Store(found[0].Stateful != nil)
+		c.hasStatefulField.Store(found[0].Stateful != nil)
 	}
-	out := make([]tree.SecurityGroup, 0, len(found))
+	out := make([]neutron.SecurityGroup, 0, len(found))
 	for _, group := range found {
 		out = append(out, group.toTree())
 	}
-	slices.SortFunc(out, func(a, b tree.SecurityGroup) int { return cmp.Compare(a.ID, b.ID) })
-	if c.scope.noteGroups(out, name == "") {
-		c.ownPorts.Invalidate()
+	slices.SortFunc(out, func(a, b neutron.SecurityGroup) int { return cmp.Compare(a.ID, b.ID) })
+	if c.scope.recordGroups(out, name == "") {
+		c.scopedPorts.Invalidate()
 	}
 	return out, nil
 }
 
-// CreateSecurityGroup implements cloudapi.Cloud. The result has the default rules that Neutron adds. They allow all
-// egress unless, since 2023.2, the cloud's operator has chosen others (neutron/db/securitygroups_db.py,
-// _create_rules_from_template).
-func (c *Client) CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error) {
+// CreateSecurityGroup implements cloudapi.Cloud. The result includes the default rules that Neutron adds. These allow
+// all egress traffic, unless the cloud's operator has configured other defaults, which is possible since 2023.2
+// (neutron/db/securitygroups_db.py, _create_rules_from_template).
+func (c *Client) CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (neutron.SecurityGroup, error) {
 	var resp struct {
 		Group neutronGroup `json:"security_group"`
 	}
 	wanted := body{"name": name, "description": description}
-	if stateless || c.groupKinds.Load() { // with security-groups-default-statefulness the default may be either
+	if stateless || c.hasStatefulField.Load() { // With security-groups-default-statefulness, the default may be stateless.
 		wanted["stateful"] = !stateless
 	}
 	err := c.session.Send(ctx, session.Request{
 		Op: opGroupCreate, Service: network, Path: []string{"security-groups"}, Into: &resp, Body: body{"security_group": wanted},
 	})
 	if err != nil {
-		return tree.SecurityGroup{}, err
+		return neutron.SecurityGroup{}, err
 	}
 	created := resp.Group.toTree()
-	c.scope.noteGroups([]tree.SecurityGroup{created}, false)
+	c.scope.recordGroups([]neutron.SecurityGroup{created}, false)
 	return created, nil
 }
 
@@ -146,14 +146,14 @@ func (c *Client) CreateSecurityGroup(ctx context.Context, name, description stri
 func (c *Client) DeleteSecurityGroup(ctx context.Context, id string) error {
 	err := c.session.Send(ctx, session.Request{Op: opGroupDelete, Service: network, Path: []string{"security-groups", id}})
 	if err != nil {
-		c.scope.noteLeaving(id)
-		c.ownPorts.Invalidate()
+		c.scope.recordFailedDeletion(id)
+		c.scopedPorts.Invalidate()
 	}
 	return err
 }
 
 // CreateRules implements cloudapi.Cloud. It makes no call for an empty list.
-func (c *Client) CreateRules(ctx context.Context, groupID, description string, rules []tree.RuleMatch) error {
+func (c *Client) CreateRules(ctx context.Context, groupID, description string, rules []neutron.RuleMatch) error {
 	if len(rules) == 0 {
 		return nil
 	}
@@ -166,13 +166,13 @@ func (c *Client) CreateRules(ctx context.Context, groupID, description string, r
 	})
 }
 
-func newRule(groupID, description string, rule tree.RuleMatch) body {
+func newRule(groupID, description string, rule neutron.RuleMatch) body {
 	out := body{"security_group_id": groupID, "direction": rule.Direction}
-	setText(out, "ethertype", rule.EtherType)
-	setText(out, "description", description)
-	setText(out, "protocol", rule.Protocol)
-	setText(out, "remote_ip_prefix", rule.RemotePrefix)
-	setText(out, "remote_group_id", rule.RemoteGroupID)
+	setIfNotEmpty(out, "ethertype", rule.EtherType)
+	setIfNotEmpty(out, "description", description)
+	setIfNotEmpty(out, "protocol", rule.Protocol)
+	setIfNotEmpty(out, "remote_ip_prefix", rule.RemotePrefix)
+	setIfNotEmpty(out, "remote_group_id", rule.RemoteGroupID)
 	if rule.PortMin != 0 || rule.PortMax != 0 {
 		out["port_range_min"], out["port_range_max"] = rule.PortMin, rule.PortMax
 	}

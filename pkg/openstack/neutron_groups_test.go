@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"underlay/internal/neutron"
 	"underlay/internal/testing/cloudtest"
-	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
 )
@@ -20,7 +20,7 @@ func TestSecurityGroups_MarksRulesCreatedWithGroup(t *testing.T) {
 			group, err := client.CreateSecurityGroup(t.Context(), "web", "", false)
 			do(t, err)
 			time.Sleep(3 * time.Second)
-			do(t, client.CreateRules(t.Context(), group.ID, "", []tree.RuleMatch{{Direction: "ingress", EtherType: "IPv4"}}))
+			do(t, client.CreateRules(t.Context(), group.ID, "", []neutron.RuleMatch{{Direction: "ingress", EtherType: "IPv4"}}))
 			found, err := client.SecurityGroups(t.Context(), "web")
 			do(t, err)
 			for _, rule := range found[0].Rules {

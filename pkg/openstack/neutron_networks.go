@@ -8,12 +8,11 @@ import (
 	"time"
 
 	"underlay/internal/neutron"
-	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
 
-// networksAge is how long networks and subnets are cached: operators create them, and rarely.
-const networksAge = 10 * time.Minute
+// networksMaxAge is how long networks and subnets are cached. They rarely change, because only operators create them.
+const networksMaxAge = 10 * time.Minute
 
 type neutronNetwork struct {
 	ID       string   `json:"id"`
@@ -37,10 +36,9 @@ type neutronSubnet struct {
 	NameServers []string        `json:"dns_nameservers"`
 }
 
-// ExternalNetworks implements cloudapi.Cloud. The networks
-// are sorted by id.
-func (c *Client) ExternalNetworks(ctx context.Context) ([]tree.Network, error) {
-	found, err := c.externals.Get(ctx, networksAge)
+// ExternalNetworks implements cloudapi.Cloud. The networks are sorted by ID.
+func (c *Client) ExternalNetworks(ctx context.Context) ([]neutron.Network, error) {
+	found, err := c.externalNetworks.Get(ctx, networksMaxAge)
 	out := slices.Clone(found)
 	for i := range out {
 		out[i].SubnetIDs = slices.Clone(out[i].SubnetIDs)
@@ -49,8 +47,8 @@ func (c *Client) ExternalNetworks(ctx context.Context) ([]tree.Network, error) {
 }
 
 // Subnets implements cloudapi.Cloud. The subnets are sorted by id.
-func (c *Client) Subnets(ctx context.Context) ([]tree.Subnet, error) {
-	found, err := c.subnets.Get(ctx, networksAge)
+func (c *Client) Subnets(ctx context.Context) ([]neutron.Subnet, error) {
+	found, err := c.subnets.Get(ctx, networksMaxAge)
 	out := slices.Clone(found)
 	for i := range out {
 		out[i].Tags = slices.Clone(out[i].Tags)
@@ -60,7 +58,7 @@ func (c *Client) Subnets(ctx context.Context) ([]tree.Subnet, error) {
 
 // UsableNetworks implements cloudapi.Cloud.
 func (c *Client) UsableNetworks(ctx context.Context) ([]string, error) {
-	found, err := c.usableNetworks.Get(ctx, networksAge)
+	found, err := c.usableNetworks.Get(ctx, networksMaxAge)
 	return slices.Clone(found), err
 }
 
@@ -86,7 +84,7 @@ func (c *Client) listUsableNetworks(ctx context.Context) ([]string, error) {
 	})
 }
 
-func (c *Client) listExternalNetworks(ctx context.Context) ([]tree.Network, error) {
+func (c *Client) listExternalNetworks(ctx context.Context) ([]neutron.Network, error) {
 	found, err := session.Collect[neutronNetwork](ctx, c.session, session.Listing{
 		Op: opNetworkList, Service: network, Path: []string{"networks"},
 		Query: url.Values{"router:external": {"true"}, "fields": {"id", "name", "router:external", "subnets"}},
@@ -94,16 +92,16 @@ func (c *Client) listExternalNetworks(ctx context.Context) ([]tree.Network, erro
 	if err != nil {
 		return nil, err
 	}
-	out := make([]tree.Network, 0, len(found))
+	out := make([]neutron.Network, 0, len(found))
 	for _, n := range found {
 		slices.Sort(n.Subnets)
-		out = append(out, tree.Network{ID: n.ID, Name: n.Name, External: n.External, SubnetIDs: n.Subnets})
+		out = append(out, neutron.Network{ID: n.ID, Name: n.Name, External: n.External, SubnetIDs: n.Subnets})
 	}
-	slices.SortFunc(out, func(a, b tree.Network) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b neutron.Network) int { return cmp.Compare(a.ID, b.ID) })
 	return out, nil
 }
 
-func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
+func (c *Client) listSubnets(ctx context.Context) ([]neutron.Subnet, error) {
 	found, err := session.Collect[neutronSubnet](ctx, c.session, session.Listing{
 		Op: opSubnetList, Service: network, Path: []string{"subnets"},
 		Query: url.Values{"fields": {"id", "name", "network_id", "project_id", "cidr", "ip_version", "gateway_ip", "tags", "ipv6_address_mode", "host_routes", "dns_nameservers"}},
@@ -115,17 +113,17 @@ func (c *Client) listSubnets(ctx context.Context) ([]tree.Subnet, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]tree.Subnet, 0, len(found))
+	out := make([]neutron.Subnet, 0, len(found))
 	for _, s := range found {
-		out = append(out, tree.Subnet{
+		out = append(out, neutron.Subnet{
 			ID: s.ID, Name: s.Name, NetworkID: s.NetworkID, CIDR: canonicalPrefix(s.CIDR), IPv6: s.IPVersion == 6, Tags: sorted(s.Tags),
 			Gateway:      canonicalAddress(s.Gateway),
 			Automatic:    s.AddressMode == "slaac" || s.AddressMode == "dhcpv6-stateless",
-			SharedPublic: s.ProjectID != project && neutron.PublicIPv4(tree.ParseRange(s.CIDR)),
+			SharedPublic: s.ProjectID != project && neutron.PublicIPv4(neutron.ParseRange(s.CIDR)),
 			HostRoutes:   append([]neutron.Route(nil), s.HostRoutes...),
 			NameServers:  append([]string(nil), s.NameServers...),
 		})
 	}
-	slices.SortFunc(out, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b neutron.Subnet) int { return cmp.Compare(a.ID, b.ID) })
 	return out, nil
 }

@@ -43,8 +43,8 @@ type neutronPort struct {
 	Description string   `json:"description"`
 	DeviceOwner string   `json:"device_owner"`
 	Groups      []string `json:"security_groups"`
-	// TrunkDetails names a trunk's subports at its parent port (extension trunk-details,
-	// neutron/services/trunk/plugin.py), so the port list shows each subport's parent without a list of trunks.
+	// TrunkDetails is set on the parent port of a trunk, and lists its subports (extension trunk-details,
+	// neutron/services/trunk/plugin.py). This makes it unnecessary to list the trunks to find the parent of a subport.
 	TrunkDetails *struct {
 		SubPorts []struct {
 			PortID string `json:"port_id"`
@@ -52,7 +52,7 @@ type neutronPort struct {
 	} `json:"trunk_details"`
 }
 
-// portFields keeps the list of a large project small.
+// portFields are the fields that a port list requests. Omitting the others keeps the response small in a large project.
 var portFields = []string{
 	"id", "network_id", "device_id", "status", "fixed_ips", "revision_number",
 	"port_security_enabled", "allowed_address_pairs", "mac_address", "trunk_details",
@@ -72,26 +72,26 @@ func (p *neutronPort) port() neutron.Port {
 	for _, pair := range p.AddressPairs {
 		mac := pair.MACAddress
 		if mac == p.MACAddress {
-			mac = "" // Neutron fills in the port's own
+			mac = "" // Neutron fills in the port's own MAC address by default.
 		}
 		out.AddressPairs = append(out.AddressPairs, neutron.AddressPair{IPAddress: pair.IPAddress, MACAddress: mac})
 	}
 	return out
 }
 
-// urgentAge separates two kinds of callers of Ports. One that accepts no list of this age may be looking for a port
-// that nothing names yet.
-const urgentAge = 5 * time.Second
+// minScopedListAge is the smallest maxAge for which Ports may return only the ports in the scope. A caller that needs a
+// fresher list may be looking for a new port that is not in the scope yet, so it gets all ports.
+const minScopedListAge = 5 * time.Second
 
-// Ports implements routes.PortAPI, instances.Cloud and cloudapi.Cloud. It returns all ports of the project, with
-// one exception. If the client has a scope (SetPortScope), the project has many ports outside it, and maxAge is
-// urgentAge or more, it returns only
+// Ports implements routes.PortAPI, instances.Cloud and cloudapi.Cloud. It normally returns all ports of the project. If
+// the client has a scope (see SetPortScope), the project has many ports outside it, and maxAge is at least
+// minScopedListAge, it returns only:
 //
-//   - the ports of the scope,
-//   - the VIP ports of load balancers that the client has created, or read by ID, name or tag, within an hour,
-//   - the ports that share a managed security group with one of these, or carry one that could not be deleted.
+//   - the ports in the scope
+//   - the VIP ports of load balancers that the client has created, or read by ID, name or tag, within the last hour
+//   - the ports that share a managed security group with one of these, or have one that could not be deleted
 func (c *Client) Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error) {
-	if maxAge < urgentAge {
+	if maxAge < minScopedListAge {
 		return c.projectPorts(ctx, maxAge)
 	}
 	return c.ClusterPorts(ctx, maxAge)
@@ -107,20 +107,20 @@ func (c *Client) Project(ctx context.Context) (string, error) { return c.session
 
 // listPorts reads all ports of the project.
 func (c *Client) listPorts(ctx context.Context) (portList, error) {
-	if c.scope.crowded() {
-		c.ports.Release(0) // there is never a second long list in memory
+	if c.scope.shouldFilter() {
+		c.ports.Release(0) // Avoid holding two long lists in memory.
 	}
 	parents := trunkParents{}
 	all, err := c.readPorts(ctx, url.Values{}, parents)
 	if err != nil {
 		return portList{}, err
 	}
-	c.scope.countAll(len(all))
-	c.ownPorts.Invalidate() // no caller sees an older state after this one
+	c.scope.setProjectPortCount(len(all))
+	c.scopedPorts.Invalidate() // The filtered list must not be older than this one.
 	return newPortList(all, parents), nil
 }
 
-// readPorts lists the ports that pass the filters, and adds their subports to parents.
+// readPorts lists the ports that match the filters. For each trunk among them, it records the subports in parents.
 func (c *Client) readPorts(ctx context.Context, filters url.Values, parents trunkParents) ([]neutron.Port, error) {
 	filters["fields"] = portFields
 	texts := interner{}
@@ -132,17 +132,18 @@ func (c *Client) readPorts(ctx context.Context, filters url.Values, parents trun
 	})
 }
 
-// portListing is restricted to the token's project: an admin would see the ports of all projects.
+// portListing describes a list of ports. It is restricted to the token's project, because an administrator would
+// otherwise see the ports of all projects.
 func portListing(query url.Values) session.Listing {
 	return session.Listing{Op: opPortList, Service: network, Path: []string{"ports"}, Query: query, ProjectScoped: true}
 }
 
 func (c *Client) invalidatePorts() {
 	c.ports.Invalidate()
-	c.ownPorts.Invalidate()
+	c.scopedPorts.Invalidate()
 }
 
-// Port implements routes.PortAPI. It updates the shared list with the result.
+// Port implements routes.PortAPI. It updates the cached port lists with the result.
 func (c *Client) Port(ctx context.Context, id string) (neutron.Port, error) {
 	return c.port(ctx, session.Request{Op: opPortGet, Path: []string{"ports", id}})
 }
@@ -151,30 +152,32 @@ func (c *Client) Port(ctx context.Context, id string) (neutron.Port, error) {
 func (c *Client) SetAddressPairs(ctx context.Context, portID string, revision int, pairs []neutron.AddressPair) (neutron.Port, error) {
 	desired := make([]body, 0, len(pairs))
 	for _, pair := range pairs {
-		created := body{"ip_address": pair.IPAddress}
-		setText(created, "mac_address", pair.MACAddress)
-		desired = append(desired, created)
+		fields := body{"ip_address": pair.IPAddress}
+		setIfNotEmpty(fields, "mac_address", pair.MACAddress)
+		desired = append(desired, fields)
 	}
 	samePairs := func(a, b neutron.Port) bool { return slices.Equal(a.AddressPairs, b.AddressPairs) }
-	return c.replaceInTurn(ctx, portID, revision, body{"allowed_address_pairs": desired}, samePairs)
+	return c.replacePortField(ctx, portID, revision, body{"allowed_address_pairs": desired}, samePairs)
 }
 
 // SetPortGroups implements cloudapi.Cloud.
 func (c *Client) SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error {
 	sameGroups := func(a, b neutron.Port) bool { return slices.Equal(a.SecurityGroupIDs, b.SecurityGroupIDs) }
-	_, err := c.replaceInTurn(ctx, portID, revision, body{"security_groups": append([]string{}, groupIDs...)}, sameGroups)
+	_, err := c.replacePortField(ctx, portID, revision, body{"security_groups": append([]string{}, groupIDs...)}, sameGroups)
 	return err
 }
 
-// replaceInTurn replaces a field of a port, after the write of this client that is under way there. A new node's port gets
-// its address pairs and its groups at the same moment, and one would fail by the other's revision. So it takes the newer
-// revision if that has left the field the same.
-func (c *Client) replaceInTurn(ctx context.Context, id string, revision int, change body, same func(a, b neutron.Port) bool) (neutron.Port, error) {
-	unlock, free := c.portTurns.TryLock(id)
+// replacePortField replaces one field of a port. It first waits for any other write by this client to the same port.
+//
+// The port of a new node gets its allowed address pairs and its security groups at the same time, and the first write
+// would make the second fail its revision check. So if the first write left this field unchanged, as reported by same,
+// the second uses the new revision number.
+func (c *Client) replacePortField(ctx context.Context, id string, revision int, change body, same func(a, b neutron.Port) bool) (neutron.Port, error) {
+	unlock, free := c.portLocks.TryLock(id)
 	if !free {
 		before := c.cachedPort(id)
 		var err error
-		if unlock, err = c.portTurns.Lock(ctx, id); err != nil {
+		if unlock, err = c.portLocks.Lock(ctx, id); err != nil {
 			return neutron.Port{}, err
 		}
 		if now := c.cachedPort(id); before.Revision == revision && same(before, now) {
@@ -185,10 +188,10 @@ func (c *Client) replaceInTurn(ctx context.Context, id string, revision int, cha
 	return c.updatePort(ctx, opPortUpdate, id, &revision, change)
 }
 
-// cachedPort returns a port as the shared lists have it, or the zero value. It makes no call.
+// cachedPort returns a port from the cached lists, or the zero value. It makes no API call.
 func (c *Client) cachedPort(id string) neutron.Port {
 	all, _ := c.ports.Peek(time.Hour)
-	own, _ := c.ownPorts.Peek(time.Hour)
+	own, _ := c.scopedPorts.Peek(time.Hour)
 	for _, table := range []*portTable{own.table(), all.table()} {
 		if at, found := table.index[id]; found {
 			return table.ports[at]
@@ -203,8 +206,8 @@ func (c *Client) DescribePort(ctx context.Context, portID, description string) e
 	return err
 }
 
-// updatePort writes a port, if it still has that revision (nil: any revision). When the outcome is unknown, or another
-// client changed the port, the shared list is invalidated.
+// updatePort updates a port if it still has the given revision number, or unconditionally if revision is nil. It
+// invalidates the cached port lists if the outcome is unknown, or if another client has changed or deleted the port.
 func (c *Client) updatePort(ctx context.Context, op session.Operation, id string, revision *int, change body) (neutron.Port, error) {
 	port, err := c.port(ctx, session.Request{Op: op, Path: []string{"ports", id}, Revision: revision, Body: body{"port": change}})
 	if errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrNotFound) {
@@ -224,6 +227,6 @@ func (c *Client) port(ctx context.Context, r session.Request) (neutron.Port, err
 	}
 	port := resp.Port.port()
 	c.ports.Update(func(all portList) portList { return all.with(port) })
-	c.ownPorts.Update(func(own clusterPorts) clusterPorts { return clusterPorts{own.with(port), own.scope} })
+	c.scopedPorts.Update(func(own clusterPorts) clusterPorts { return clusterPorts{own.with(port), own.scope} })
 	return port, nil
 }

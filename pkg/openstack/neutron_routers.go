@@ -14,14 +14,12 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/routers"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/routes"
 )
 
-var (
-	_ routes.RouterAPI   = (*Client)(nil)
-	_ routes.ExternalAPI = (*Client)(nil)
-)
+var _ routes.RouterAPI = (*Client)(nil)
 
 // Operations on routers (https://docs.openstack.org/api-ref/network/v2/#routers-routers).
 var (
@@ -37,51 +35,52 @@ var (
 )
 
 // Router implements routes.RouterAPI.
-func (c *Client) Router(ctx context.Context, id string) (routes.Router, error) {
-	router, err := c.router(ctx, opRouterGet, id, func(ctx context.Context, neutron *gophercloud.ServiceClient) gophercloud.Result {
-		return routers.Get(ctx, neutron, id).Result
+func (c *Client) Router(ctx context.Context, id string) (neutron.Router, error) {
+	router, err := c.router(ctx, opRouterGet, id, func(ctx context.Context, client *gophercloud.ServiceClient) gophercloud.Result {
+		return routers.Get(ctx, client, id).Result
 	})
 	return router, routerError(err)
 }
 
 // AddRoutes implements routes.RouterAPI.
-func (c *Client) AddRoutes(ctx context.Context, routerID string, add []routes.Route) (routes.Router, error) {
+func (c *Client) AddRoutes(ctx context.Context, routerID string, add []neutron.Route) (neutron.Router, error) {
 	if len(add) == 0 {
 		return c.Router(ctx, routerID)
 	}
-	router, err := c.router(ctx, opRoutesAdd, routerID, func(ctx context.Context, neutron *gophercloud.ServiceClient) gophercloud.Result {
-		return extraroutes.Add(ctx, neutron, routerID, extraroutes.Opts{Routes: neutronRoutes(add)}).Result
+	router, err := c.router(ctx, opRoutesAdd, routerID, func(ctx context.Context, client *gophercloud.ServiceClient) gophercloud.Result {
+		return extraroutes.Add(ctx, client, routerID, extraroutes.Opts{Routes: neutronRoutes(add)}).Result
 	})
-	return router, c.atomicError(err)
+	return router, c.atomicRoutesError(err)
 }
 
 // RemoveRoutes implements routes.RouterAPI.
-func (c *Client) RemoveRoutes(ctx context.Context, routerID string, remove []routes.Route) (routes.Router, error) {
+func (c *Client) RemoveRoutes(ctx context.Context, routerID string, remove []neutron.Route) (neutron.Router, error) {
 	if len(remove) == 0 {
 		return c.Router(ctx, routerID)
 	}
-	router, err := c.router(ctx, opRoutesRemove, routerID, func(ctx context.Context, neutron *gophercloud.ServiceClient) gophercloud.Result {
-		return extraroutes.Remove(ctx, neutron, routerID, extraroutes.Opts{Routes: neutronRoutes(remove)}).Result
+	router, err := c.router(ctx, opRoutesRemove, routerID, func(ctx context.Context, client *gophercloud.ServiceClient) gophercloud.Result {
+		return extraroutes.Remove(ctx, client, routerID, extraroutes.Opts{Routes: neutronRoutes(remove)}).Result
 	})
-	return router, c.atomicError(err)
+	return router, c.atomicRoutesError(err)
 }
 
-// atomicError distinguishes a deleted router from a Neutron without the call: only the former has an error type.
-func (c *Client) atomicError(err error) error {
+// atomicRoutesError classifies a 404 from an extraroute-atomic call. The error type RouterNotFound means that the
+// router is deleted. Any other 404 from Neutron means that it lacks the call, which the client then remembers.
+func (c *Client) atomicRoutesError(err error) error {
 	var cloudErr *cloud.Error
 	if errors.As(err, &cloudErr) && cloudErr.Status == http.StatusNotFound &&
 		errors.Is(cloudErr.Class, cloud.ErrNotFound) && cloudErr.Type != "RouterNotFound" {
 		cloudErr.Class = cloud.ErrUnsupported
-		c.noAtomicRoutes.Store(true)
+		c.lacksAtomicRoutes.Store(true)
 		c.features.Invalidate()
 	}
 	return err
 }
 
 // SetRoutes implements routes.RouterAPI.
-func (c *Client) SetRoutes(ctx context.Context, routerID string, revision int, all []routes.Route) (routes.Router, error) {
-	router, err := c.router(ctx, opRouterUpdate, routerID, func(ctx context.Context, neutron *gophercloud.ServiceClient) gophercloud.Result {
-		return routers.Update(ctx, neutron, routerID, routers.UpdateOpts{
+func (c *Client) SetRoutes(ctx context.Context, routerID string, revision int, all []neutron.Route) (neutron.Router, error) {
+	router, err := c.router(ctx, opRouterUpdate, routerID, func(ctx context.Context, client *gophercloud.ServiceClient) gophercloud.Result {
+		return routers.Update(ctx, client, routerID, routers.UpdateOpts{
 			Routes: neutronRoutes(all), RevisionNumber: &revision,
 		}).Result
 	})
@@ -91,32 +90,33 @@ func (c *Client) SetRoutes(ctx context.Context, routerID string, revision int, a
 // router makes one call that returns a router.
 func (c *Client) router(ctx context.Context, op session.Operation, id string,
 	request func(context.Context, *gophercloud.ServiceClient) gophercloud.Result,
-) (routes.Router, error) {
-	ctx, created := c.session.Begin(ctx, op)
+) (neutron.Router, error) {
+	ctx, call := c.session.Begin(ctx, op)
 	if err := session.CheckID(id); err != nil {
-		return routes.Router{}, created.Classify(err)
+		return neutron.Router{}, call.Classify(err)
 	}
-	neutron, err := c.session.ServiceClient(ctx, network)
+	client, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return routes.Router{}, created.Classify(err)
+		return neutron.Router{}, call.Classify(err)
 	}
 	var resp struct {
 		ID, Name  string
 		ProjectID string `json:"project_id"`
 		Revision  int    `json:"revision_number"`
+		AdminUp   *bool  `json:"admin_state_up"`
 		Routes    []struct{ Destination, NextHop string }
 		Gateway   externalGateway `json:"external_gateway_info"`
 		Tags      []string
 	}
-	result := request(ctx, neutron)
+	result := request(ctx, client)
 	if err := result.ExtractIntoStructPtr(&resp, "router"); err != nil {
-		return routes.Router{}, created.Classify(err)
+		return neutron.Router{}, call.Classify(err)
 	}
-	router := routes.Router{ID: resp.ID, Name: resp.Name, ProjectID: resp.ProjectID, Revision: resp.Revision}
+	router := neutron.Router{ID: resp.ID, Name: resp.Name, ProjectID: resp.ProjectID, Revision: resp.Revision, Disabled: isFalse(resp.AdminUp)}
 	router.GatewayNetworkID, router.GatewayIPs = resp.Gateway.NetworkID, resp.Gateway.addresses()
 	router.Tags = append(router.Tags, resp.Tags...)
 	for _, route := range resp.Routes {
-		router.Routes = append(router.Routes, routes.Route{Destination: route.Destination, NextHop: route.NextHop})
+		router.Routes = append(router.Routes, neutron.Route{Destination: route.Destination, NextHop: route.NextHop})
 	}
 	return router, nil
 }
@@ -129,15 +129,15 @@ type externalGateway struct {
 	SNAT *bool `json:"enable_snat"`
 }
 
-func (g externalGateway) addresses() []routes.FixedIP {
-	var all []routes.FixedIP
+func (g externalGateway) addresses() []neutron.FixedIP {
+	var all []neutron.FixedIP
 	for _, ip := range g.FixedIPs {
-		all = append(all, routes.FixedIP(ip))
+		all = append(all, neutron.FixedIP(ip))
 	}
 	return all
 }
 
-// NetworkCIDRs implements routes.ExternalAPI.
+// NetworkCIDRs returns the CIDRs of the subnets of a network.
 func (c *Client) NetworkCIDRs(ctx context.Context, networkID string) ([]string, error) {
 	type subnet struct {
 		NetworkID string `json:"network_id"`
@@ -153,18 +153,18 @@ func (c *Client) NetworkCIDRs(ctx context.Context, networkID string) ([]string, 
 	})
 }
 
-func neutronRoutes(of []routes.Route) *[]routers.Route {
-	out := make([]routers.Route, 0, len(of))
-	for _, route := range of {
+func neutronRoutes(all []neutron.Route) *[]routers.Route {
+	out := make([]routers.Route, 0, len(all))
+	for _, route := range all {
 		out = append(out, routers.Route{DestinationCIDR: route.Destination, NextHop: route.NextHop})
 	}
 	return &out
 }
 
-// interfaceOwners are the device owners of the ports by which a router is on a
-// tenant's subnet (neutron_lib/constants.py): plain, DVR, HA with L2 population,
-// and DVR's address for SNAT, which is the router's own too. The gateway port is
-// not among them: next hops belong on the nodes' side.
+// interfaceOwners are the device owners of the ports that attach a router to a tenant subnet
+// (neutron_lib/constants.py). In order, they are for a regular router, DVR, HA with L2 population, and DVR's SNAT
+// address, which also belongs to the router. The gateway port is left out, because next hops must be on the nodes' side
+// of the router.
 var interfaceOwners = []string{
 	"network:router_interface",
 	"network:router_interface_distributed",
@@ -185,8 +185,7 @@ type fixedIP struct {
 	Address  string `json:"ip_address"`
 }
 
-// Interfaces implements routes.RouterAPI: one call for the ports, one
-// for their subnets.
+// Interfaces implements routes.RouterAPI. It makes one call for the ports and one for their subnets.
 func (c *Client) Interfaces(ctx context.Context, routerID string) ([]routes.Interface, error) {
 	if err := session.CheckID(routerID); err != nil {
 		return nil, err
@@ -225,9 +224,9 @@ func (c *Client) Interfaces(ctx context.Context, routerID string) ([]routes.Inte
 // RoutersOn implements routes.RouterAPI.
 func (c *Client) RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error) {
 	var found []string
-	for some := range slices.Chunk(subnetIDs, idsPerQuery) {
+	for batch := range slices.Chunk(subnetIDs, idsPerQuery) {
 		query := url.Values{"device_owner": interfaceOwners}
-		for _, id := range some {
+		for _, id := range batch {
 			query.Add("fixed_ips", "subnet_id="+id)
 		}
 		ports, err := c.interfacePorts(ctx, query)
@@ -236,7 +235,7 @@ func (c *Client) RoutersOn(ctx context.Context, subnetIDs []string) ([]string, e
 		}
 		for _, port := range ports {
 			// The filter's behavior with several values is not documented, so check the result here.
-			on := slices.ContainsFunc(port.FixedIPs, func(ip fixedIP) bool { return slices.Contains(some, ip.SubnetID) })
+			on := slices.ContainsFunc(port.FixedIPs, func(ip fixedIP) bool { return slices.Contains(batch, ip.SubnetID) })
 			if on && port.DeviceID != "" {
 				found = append(found, port.DeviceID)
 			}
@@ -247,15 +246,15 @@ func (c *Client) RoutersOn(ctx context.Context, subnetIDs []string) ([]string, e
 }
 
 func (c *Client) interfacePorts(ctx context.Context, query url.Values) ([]interfacePort, error) {
-	ctx, created := c.session.Begin(ctx, opInterfaceList)
-	neutron, err := c.session.ServiceClient(ctx, network)
+	ctx, call := c.session.Begin(ctx, opInterfaceList)
+	client, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return nil, created.Classify(err)
+		return nil, call.Classify(err)
 	}
 	query["fields"] = []string{"id", "device_id", "device_owner", "network_id", "fixed_ips"}
-	ports, err := session.List[interfacePort](ctx, neutron, "ports", query, "ports")
+	ports, err := session.List[interfacePort](ctx, client, "ports", query, "ports")
 	if err != nil {
-		return nil, created.ListError(err)
+		return nil, call.ListError(err)
 	}
 	return slices.DeleteFunc(ports, func(p interfacePort) bool { return !slices.Contains(interfaceOwners, p.DeviceOwner) }), nil
 }
@@ -266,17 +265,17 @@ const idsPerQuery = 50
 
 // subnetRanges returns the canonical CIDR of each subnet.
 func (c *Client) subnetRanges(ctx context.Context, ids []string) (map[string]string, error) {
-	ctx, created := c.session.Begin(ctx, opSubnetList)
-	neutron, err := c.session.ServiceClient(ctx, network)
+	ctx, call := c.session.Begin(ctx, opSubnetList)
+	client, err := c.session.ServiceClient(ctx, network)
 	if err != nil {
-		return nil, created.Classify(err)
+		return nil, call.Classify(err)
 	}
 	ranges := map[string]string{}
-	for some := range slices.Chunk(ids, idsPerQuery) {
-		query := url.Values{"id": some, "fields": {"id", "cidr"}}
-		subnets, err := session.List[struct{ ID, CIDR string }](ctx, neutron, "subnets", query, "subnets")
+	for batch := range slices.Chunk(ids, idsPerQuery) {
+		query := url.Values{"id": batch, "fields": {"id", "cidr"}}
+		subnets, err := session.List[struct{ ID, CIDR string }](ctx, client, "subnets", query, "subnets")
 		if err != nil {
-			return nil, created.ListError(err)
+			return nil, call.ListError(err)
 		}
 		for _, subnet := range subnets {
 			if prefix, err := netip.ParsePrefix(subnet.CIDR); err == nil {
@@ -298,9 +297,9 @@ func (c *Client) ForeignSubnets(ctx context.Context, subnetIDs []string) (map[st
 		Project string `json:"project_id"`
 	}
 	owners := map[string]string{}
-	for some := range slices.Chunk(subnetIDs, idsPerQuery) {
+	for batch := range slices.Chunk(subnetIDs, idsPerQuery) {
 		subnets, err := session.Collect[ownedSubnet](ctx, c.session, session.Listing{
-			Op: opSubnetList, Service: network, Path: []string{"subnets"}, Query: url.Values{"id": some, "fields": {"id", "project_id"}},
+			Op: opSubnetList, Service: network, Path: []string{"subnets"}, Query: url.Values{"id": batch, "fields": {"id", "project_id"}},
 		})
 		if err != nil {
 			return nil, err
@@ -312,11 +311,4 @@ func (c *Client) ForeignSubnets(ctx context.Context, subnetIDs []string) (map[st
 		}
 	}
 	return owners, nil
-}
-
-// DescribeRouter replaces the description of a router.
-func (c *Client) DescribeRouter(ctx context.Context, id, description string) error {
-	return c.session.Send(ctx, session.Request{
-		Op: opRouterUpdate, Service: network, Path: []string{"routers", id}, Body: map[string]map[string]string{"router": {"description": description}},
-	})
 }

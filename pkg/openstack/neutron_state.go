@@ -9,7 +9,7 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// The calls of this file are for diagnoses. The controllers make none of them.
+// The calls in this file are for the CLI's diagnostics. The controllers make none of them.
 
 var opRouterStateList = session.Operation{Name: "router_list", Method: http.MethodGet}
 
@@ -23,13 +23,14 @@ type neutronRouterState struct {
 }
 
 func (r *neutronRouterState) state() *neutron.RouterState {
-	out := &neutron.RouterState{ID: r.ID, Name: r.Name, ProjectID: r.ProjectID, Disabled: isOff(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
+	out := &neutron.RouterState{ID: r.ID, Name: r.Name, ProjectID: r.ProjectID, Disabled: isFalse(r.AdminUp), Failed: r.Status == "ERROR", Routes: r.Routes}
 	out.GatewayNetworkID, out.GatewayIPs = r.Gateway.NetworkID, r.Gateway.addresses()
-	out.Description, out.NoSNAT = r.Description, isOff(r.Gateway.SNAT)
+	out.Description, out.NoSNAT = r.Description, isFalse(r.Gateway.SNAT)
 	return out
 }
 
-func isOff(adminUp *bool) bool { return adminUp != nil && !*adminUp }
+// isFalse reports whether an optional boolean field is present and false.
+func isFalse(value *bool) bool { return value != nil && !*value }
 
 // RouterState reads one router.
 func (c *Client) RouterState(ctx context.Context, id string) (neutron.RouterState, error) {
@@ -49,22 +50,22 @@ func (c *Client) RouterStates(ctx context.Context) ([]neutron.RouterState, error
 
 // DisabledPorts returns the IDs of the project's ports with admin_state_up false.
 func (c *Client) DisabledPorts(ctx context.Context) ([]string, error) {
-	return c.disabled(ctx, portListing(nil))
+	return c.listDisabled(ctx, portListing(nil))
 }
 
 // DisabledNetworks returns the IDs of the visible networks with admin_state_up false.
 func (c *Client) DisabledNetworks(ctx context.Context) ([]string, error) {
-	return c.disabled(ctx, session.Listing{Op: opNetworkList, Service: network, Path: []string{"networks"}})
+	return c.listDisabled(ctx, session.Listing{Op: opNetworkList, Service: network, Path: []string{"networks"}})
 }
 
-func (c *Client) disabled(ctx context.Context, listing session.Listing) ([]string, error) {
+func (c *Client) listDisabled(ctx context.Context, listing session.Listing) ([]string, error) {
 	type entry struct {
 		ID      string `json:"id"`
 		AdminUp *bool  `json:"admin_state_up"`
 	}
 	listing.Query = url.Values{"admin_state_up": {"false"}, "fields": {"id", "admin_state_up"}}
 	return session.Convert(ctx, c.session, listing, func(e *entry) *string {
-		if !isOff(e.AdminUp) {
+		if !isFalse(e.AdminUp) {
 			return nil
 		}
 		return &e.ID

@@ -9,15 +9,12 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack/session"
 )
 
-var _ leftovers.Cloud = (*Client)(nil)
-
 var opPortDelete = session.Operation{Name: "port_delete", Method: http.MethodDelete, Idempotent: true}
 
-// PortAge implements leftovers.Cloud. One call.
+// PortAge implements leftovers.Cloud. It makes one call.
 func (c *Client) PortAge(ctx context.Context, id string) (time.Duration, error) {
 	var resp struct {
 		Port struct {

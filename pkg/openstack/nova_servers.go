@@ -26,15 +26,15 @@ var (
 	opServerProbe = session.Operation{Name: "server_probe", Method: http.MethodGet}
 )
 
-// novaServer has the fields of a server that we read. One in a cell that cannot be reached has only its id and the
-// status UNKNOWN.
+// novaServer has the fields of a server that we read. A server in an unreachable cell has only an ID and the status
+// UNKNOWN.
 type novaServer struct {
 	ID         string            `json:"id"`
 	Name       string            `json:"name"`
 	Status     string            `json:"status"`
 	VMState    string            `json:"OS-EXT-STS:vm_state"`
 	PowerState int               `json:"OS-EXT-STS:power_state"`
-	TaskState  json.RawMessage   `json:"OS-EXT-STS:task_state"` // null and absent differ
+	TaskState  json.RawMessage   `json:"OS-EXT-STS:task_state"` // null means no task; absent means unknown
 	HostStatus string            `json:"host_status"`
 	Locked     bool              `json:"locked"`
 	Updated    string            `json:"updated"`
@@ -84,7 +84,7 @@ func (all *novaAddresses) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// toInstanceServer uses the flavor's id as FlavorName if the cloud does not report the name.
+// toInstanceServer converts the server. It uses the flavor's ID as FlavorName if Nova does not report the name.
 func (s novaServer) toInstanceServer() instances.Server {
 	out := instances.Server{
 		ID: s.ID, Name: s.Name, Status: s.Status, Zone: s.Zone, Hostname: s.Hostname, FlavorName: s.Flavor.Name,
@@ -112,14 +112,14 @@ func (c *Client) Servers(ctx context.Context, maxAge time.Duration) ([]instances
 // allows, a thousand by default, and shows the servers of an unreachable cell only in requests without a limit
 // (https://docs.openstack.org/api-guide/compute/down_cells.html).
 func (c *Client) listServers(ctx context.Context) ([]instances.Server, error) {
-	ctx, created := c.session.Begin(ctx, opServerList)
+	ctx, call := c.session.Begin(ctx, opServerList)
 	var all []novaServer
 	err := c.session.With(ctx, compute, func(nova *gophercloud.ServiceClient) (err error) {
 		all, err = session.List[novaServer](ctx, nova, "servers/detail", url.Values{}, "servers")
 		return err
 	})
 	if err != nil {
-		return nil, created.ListError(err)
+		return nil, call.ListError(err)
 	}
 	out := make([]instances.Server, 0, len(all))
 	for _, server := range all {
@@ -128,28 +128,29 @@ func (c *Client) listServers(ctx context.Context) ([]instances.Server, error) {
 	return out, nil
 }
 
-// Server implements instances.Cloud. Only Nova's own 404 is
-// cloud.ErrNotFound; a proxy's is cloud.ErrUnavailable.
+// Server implements instances.Cloud. It returns cloud.ErrNotFound only for a 404 from Nova itself. A 404 from a proxy
+// is cloud.ErrUnavailable.
 func (c *Client) Server(ctx context.Context, id string) (instances.Server, error) {
-	ctx, created := c.session.Begin(ctx, opServerGet)
+	ctx, call := c.session.Begin(ctx, opServerGet)
 	if err := session.CheckID(id); err != nil {
-		return instances.Server{}, created.Classify(err)
+		return instances.Server{}, call.Classify(err)
 	}
 	var body struct{ Server novaServer }
 	err := c.session.With(ctx, compute, func(nova *gophercloud.ServiceClient) error {
 		return session.Get(ctx, nova, nova.ServiceURL("servers", id), &body)
 	})
 	if err != nil {
-		return instances.Server{}, serverError(created.Classify(err))
+		return instances.Server{}, serverError(call.Classify(err))
 	}
 	if body.Server.ID == "" {
-		return instances.Server{}, created.Classify(errors.New("the response has no server"))
+		return instances.Server{}, call.Classify(errors.New("the response has no server"))
 	}
 	return body.Server.toInstanceServer(), nil
 }
 
-// serverError distinguishes a deleted server from a path that Nova does not serve: only the former has a fault name
-// (nova/api/openstack/wsgi.py, Fault). Nodes are removed based on this.
+// serverError distinguishes a deleted server from a path that Nova does not serve. Only the 404 for a deleted server
+// has the fault name itemNotFound (nova/api/openstack/wsgi.py, Fault). The difference matters because the Node of a
+// deleted server is removed.
 func serverError(err error) error {
 	var cloudErr *cloud.Error
 	if errors.As(err, &cloudErr) && errors.Is(cloudErr.Class, cloud.ErrNotFound) && cloudErr.Type != "itemNotFound" {
@@ -160,10 +161,10 @@ func serverError(err error) error {
 
 // Readable implements instances.Cloud: it checks that Nova can list the project's servers, with a limit of one.
 func (c *Client) Readable(ctx context.Context) error {
-	ctx, created := c.session.Begin(ctx, opServerProbe)
+	ctx, call := c.session.Begin(ctx, opServerProbe)
 	err := c.session.With(ctx, compute, func(nova *gophercloud.ServiceClient) error {
 		_, _, err := session.Page[struct{ ID string }](ctx, nova, "servers?limit=1", "servers")
 		return err
 	})
-	return created.ListError(err)
+	return call.ListError(err)
 }

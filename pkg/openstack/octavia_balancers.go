@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
@@ -56,7 +57,7 @@ type octaviaBalancer struct {
 	Pools     []octaviaPool     `json:"pools"`
 }
 
-// toTree leaves out listeners and pools.
+// toTree converts the load balancer without its listeners and pools.
 func (b octaviaBalancer) toTree() tree.Balancer {
 	out := tree.Balancer{
 		ID: b.ID, Name: b.Name, Description: b.Description, Tags: sorted(b.Tags),
@@ -78,7 +79,7 @@ func (b octaviaBalancer) toTree() tree.Balancer {
 	return out
 }
 
-// toFullTree puts listeners in their places, with their default pools.
+// toFullTree converts the load balancer together with its listeners and their default pools.
 func (b octaviaBalancer) toFullTree() tree.Balancer {
 	out := b.toTree()
 	pools := map[string]tree.Pool{}
@@ -86,11 +87,11 @@ func (b octaviaBalancer) toFullTree() tree.Balancer {
 		pools[pool.ID] = pool.toFullTree(b.ID)
 	}
 	for _, listener := range b.Listeners {
-		created := listener.toTree(b.ID)
+		converted := listener.toTree(b.ID)
 		if pool, found := pools[listener.DefaultPool]; found {
-			created.Pool = &pool
+			converted.Pool = &pool
 		}
-		out.Listeners = append(out.Listeners, created)
+		out.Listeners = append(out.Listeners, converted)
 	}
 	slices.SortFunc(out.Listeners, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
 	return out
@@ -106,39 +107,40 @@ func newBalancer(desired tree.Balancer) body {
 		"vip_network_id": desired.VIP.NetworkID, "vip_subnet_id": desired.VIP.SubnetID,
 		"vip_port_id": desired.VIP.PortID, "vip_address": desired.VIP.Address, "vip_qos_policy_id": desired.VIPQoSPolicyID,
 	} {
-		setText(out, key, value)
+		setIfNotEmpty(out, key, value)
 	}
 	setList(out, "tags", desired.Tags)
 	setList(out, "vip_sg_ids", desired.VIPSecurityGroupIDs)
-	setTo(out, "admin_state_up", desired.AdminUp)
+	setIfNotNil(out, "admin_state_up", desired.AdminUp)
 	if vips := newVIPs(desired.AdditionalVIPs); len(vips) > 0 {
 		out["additional_vips"] = vips
 	}
 	listeners := make([]body, 0, len(desired.Listeners))
 	for _, listener := range desired.Listeners {
-		created := newListener(listener)
+		fields := newListener(listener)
 		if listener.Pool != nil {
-			created["default_pool"] = newPoolWithChildren(*listener.Pool)
+			fields["default_pool"] = newPoolWithChildren(*listener.Pool)
 		}
-		listeners = append(listeners, created)
+		listeners = append(listeners, fields)
 	}
 	if len(listeners) > 0 {
 		out["listeners"] = listeners
 	}
-	return out.withoutNone()
+	return out.withoutEmptyFields()
 }
 
 func newVIPs(vips []tree.VIP) []body {
 	var out []body
 	for _, vip := range vips {
-		created := body{"subnet_id": vip.SubnetID}
-		setText(created, "ip_address", vip.Address)
-		out = append(out, created)
+		fields := body{"subnet_id": vip.SubnetID}
+		setIfNotEmpty(fields, "ip_address", vip.Address)
+		out = append(out, fields)
 	}
 	return out
 }
 
-// sendOctavia makes one call to Octavia. If Octavia rejects a field as unknown, the cached API version is outdated.
+// sendOctavia makes one call to Octavia. If Octavia rejects a field as unknown, the cached API version must be
+// outdated, so sendOctavia invalidates it.
 func (c *Client) sendOctavia(ctx context.Context, r session.Request) error {
 	r.Service = octaviaService
 	err := c.session.Send(ctx, r)
@@ -152,26 +154,26 @@ func (c *Client) sendOctavia(ctx context.Context, r session.Request) error {
 	return err
 }
 
-// statusFields are what a waiter polls.
+// statusFields are the fields to request when polling the status of a load balancer.
 var statusFields = []string{"id", "provisioning_status", "operating_status", "updated_at"}
 
 // LoadBalancers implements cloudapi.Cloud. An id that does not exist yields an empty list.
 func (c *Client) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error) {
-	asked := url.Values{}
+	params := url.Values{}
 	if query.StatusOnly && query.Name == "" && query.Tag == "" {
-		asked["fields"] = statusFields
+		params["fields"] = statusFields
 	}
 	if query.ID != "" {
-		return c.balancer(ctx, query, asked)
+		return c.balancer(ctx, query, params)
 	}
 	if query.Name != "" {
-		asked.Set("name", query.Name)
+		params.Set("name", query.Name)
 	}
 	if query.Tag != "" {
-		asked.Set("tags", query.Tag)
+		params.Set("tags", query.Tag)
 	}
 	found, err := session.Select(ctx, c.session, session.Listing{
-		Op: opBalancerList, Service: octaviaService, Path: []string{"lbaas", "loadbalancers"}, Query: asked, ProjectScoped: true,
+		Op: opBalancerList, Service: octaviaService, Path: []string{"lbaas", "loadbalancers"}, Query: params, ProjectScoped: true,
 	}, func(b *octaviaBalancer) bool { return b.matches(query) })
 	if err != nil {
 		return nil, err
@@ -181,22 +183,23 @@ func (c *Client) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery
 		out = append(out, balancer.toTree())
 	}
 	slices.SortFunc(out, func(a, b tree.Balancer) int { return cmp.Compare(a.ID, b.ID) })
-	return out, c.findPorts(ctx, out, time.Hour, query.Name != "" || query.Tag != "")
+	return out, c.resolveVIPPorts(ctx, out, time.Hour, query.Name != "" || query.Tag != "")
 }
 
-// matches compares name and tag. With allow_filtering=false Octavia ignores all filters but that for the project
-// (octavia/api/common/pagination.py, apply).
+// matches reports whether the load balancer has the name and the tag in the query. The client checks them itself,
+// because with allow_filtering=false Octavia ignores every filter except the project (octavia/api/common/pagination.py,
+// apply).
 func (b octaviaBalancer) matches(query cloudapi.BalancerQuery) bool {
 	return (query.Name == "" || b.Name == query.Name) && (query.Tag == "" || slices.Contains(sorted(b.Tags), query.Tag))
 }
 
 // balancer reads one load balancer by its id, and omits it if it does not match the rest of the query.
-func (c *Client) balancer(ctx context.Context, query cloudapi.BalancerQuery, asked url.Values) ([]tree.Balancer, error) {
+func (c *Client) balancer(ctx context.Context, query cloudapi.BalancerQuery, params url.Values) ([]tree.Balancer, error) {
 	var resp struct {
 		Balancer octaviaBalancer `json:"loadbalancer"`
 	}
 	err := c.sendOctavia(ctx, session.Request{
-		Op: opBalancerGet, Path: []string{"lbaas", "loadbalancers", query.ID}, Query: asked, Into: &resp,
+		Op: opBalancerGet, Path: []string{"lbaas", "loadbalancers", query.ID}, Query: params, Into: &resp,
 	})
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil, nil
@@ -208,15 +211,16 @@ func (c *Client) balancer(ctx context.Context, query cloudapi.BalancerQuery, ask
 		return nil, nil
 	}
 	out := []tree.Balancer{resp.Balancer.toTree()}
-	return out, c.findPorts(ctx, out, time.Hour, true)
+	return out, c.resolveVIPPorts(ctx, out, time.Hour, true)
 }
 
-// findPorts fills in the ports of additional VIPs, which the ovn provider creates and Octavia does not report: they are
-// named after the load balancer and have its address (ovn_octavia_provider/helper.py, create_vip_port). They last as
-// long as it does, so an old list is good enough if it has them. It adds all VIP ports to the scope, at once if the
-// load balancers were asked for in particular.
-func (c *Client) findPorts(ctx context.Context, balancers []tree.Balancer, maxAge time.Duration, asked bool) error {
-	defer c.scope.noteBalancers(balancers, asked)
+// resolveVIPPorts fills in the port IDs of additional VIPs. The ovn provider creates these ports, but Octavia does not
+// report them, so they are found by their name and address (ovn_octavia_provider/helper.py, create_vip_port). Such a
+// port exists as long as its load balancer, so an old cached list is good enough if it contains the port.
+//
+// It also records all VIP ports in the port scope. For targeted, see portScope.recordBalancers.
+func (c *Client) resolveVIPPorts(ctx context.Context, balancers []tree.Balancer, maxAge time.Duration, targeted bool) error {
+	defer c.scope.recordBalancers(balancers, targeted)
 	for i := range balancers {
 		b := &balancers[i]
 		public := b.Public()
@@ -224,7 +228,7 @@ func (c *Client) findPorts(ctx context.Context, balancers []tree.Balancer, maxAg
 		if b.Provider != tree.OVN || at < 0 {
 			continue
 		}
-		if id := c.scope.vipPort(b.ID, public.Address); id != "" && c.scope.crowded() {
+		if id := c.scope.vipPort(b.ID, public.Address); id != "" && c.scope.shouldFilter() {
 			b.AdditionalVIPs[at].PortID = id
 			continue
 		}
@@ -243,11 +247,11 @@ func (c *Client) findPorts(ctx context.Context, balancers []tree.Balancer, maxAg
 }
 
 // additionalPort returns the ID of the port that ovn created for an additional VIP, or "".
-func additionalPort(ports []tree.Port, balancerID, address string) string {
+func additionalPort(ports []neutron.Port, balancerID, address string) string {
 	for i := range ports {
 		p := &ports[i]
 		if strings.HasPrefix(p.Name, tree.OVNPort+"additional-") && strings.HasSuffix(p.Name, "-"+balancerID) &&
-			slices.ContainsFunc(p.FixedIPs, func(ip tree.FixedIP) bool { return ip.Address == address }) {
+			slices.ContainsFunc(p.FixedIPs, func(ip neutron.FixedIP) bool { return ip.Address == address }) {
 			return p.ID
 		}
 	}
@@ -264,18 +268,18 @@ func (c *Client) CreateLoadBalancer(ctx context.Context, desired tree.Balancer) 
 		Body: body{"loadbalancer": newBalancer(desired)}, Into: &resp,
 	})
 	if err != nil {
-		return tree.Balancer{}, explainRefusal(err)
+		return tree.Balancer{}, explainCreateError(err)
 	}
 	created := []tree.Balancer{resp.Balancer.toFullTree()}
-	_ = c.findPorts(ctx, created, 0, true) // the load balancer exists; the next list looks for the ports again
+	_ = c.resolveVIPPorts(ctx, created, 0, true) // the load balancer exists; the next list looks for the ports again
 	return created[0], nil
 }
 
 // UpdateLoadBalancer implements cloudapi.Cloud.
 func (c *Client) UpdateLoadBalancer(ctx context.Context, id string, change cloudapi.BalancerChange) error {
 	wanted := body{}
-	setTo(wanted, "name", change.Name)
-	setTo(wanted, "description", change.Description)
+	setIfNotNil(wanted, "name", change.Name)
+	setIfNotNil(wanted, "description", change.Description)
 	setList(wanted, "tags", change.Tags)
 	setList(wanted, "vip_sg_ids", change.VIPSecurityGroupIDs)
 	return c.sendOctavia(ctx, session.Request{

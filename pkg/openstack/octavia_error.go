@@ -13,17 +13,17 @@ import (
 
 // Octavia's errors have no type, so they are distinguished by their messages (octavia/common/exceptions.py).
 
-// conflicts are prefixes or parts of Octavia's 409 messages for calls that can never succeed. Any other 409 means that
-// the load balancer is busy.
-var conflicts = []string{
+// permanentConflicts are substrings of Octavia's 409 messages for calls that can never succeed. Any other 409 means
+// that the load balancer is busy.
+var permanentConflicts = []string{
 	"Another Listener on this Load Balancer", "Another member on this pool", "This pool already has a health monitor",
 	"This listener already has a default pool", "Already an entity with that specified id", "A record of",
 	"is in use by L7 policy", "is in use and cannot be modified",
 }
 
-// octaviaClass returns the class of a response whose status means something different in Octavia than in other
+// classifyOctaviaError returns the class of a response whose status means something different in Octavia than in other
 // services, or nil.
-func octaviaClass(resp session.ErrorResponse) error {
+func classifyOctaviaError(resp session.ErrorResponse) error {
 	if resp.Name == opBalancerCreate.Name {
 		if class := classifyCreateError(resp); class != nil {
 			return class
@@ -33,12 +33,12 @@ func octaviaClass(resp session.ErrorResponse) error {
 	case http.StatusNotFound:
 		return classifyOctaviaNotFound(resp)
 	case http.StatusConflict:
-		return octaviaConflict(resp)
+		return classifyOctaviaConflict(resp)
 	case http.StatusRequestEntityTooLarge: // a full quota is a 403 here (octavia/api/app.py, _wrap_app)
 		return cloud.ErrTooLarge
 	case http.StatusServiceUnavailable:
-		// "Project busy": another call of the project had the lock (a check of the
-		// quota). Nothing was done.
+		// "Project busy" means that another call held the project's lock for a quota check. Octavia has not changed
+		// anything.
 		if strings.HasPrefix(resp.Message, "Project busy") {
 			return cloud.ErrBusy
 		}
@@ -46,17 +46,17 @@ func octaviaClass(resp session.ErrorResponse) error {
 	return nil
 }
 
-// neutronConflictText is the only text that amphora in 2023.2 to 2025.1 returns when Neutron has a conflict (409) over
-// the port of a new load balancer's VIP; neutronBadRequestText is the same for a request that Neutron rejects (400),
-// such as an address that is not in the subnet.
+// In 2023.2 to 2025.1, the amphora provider hides Neutron's message when it cannot create the VIP port of a new load
+// balancer. It returns only neutronConflictText for a conflict (409), and only neutronBadRequestText for an invalid
+// request (400), such as an address that is not in the subnet.
 const (
 	neutronConflictText   = "ConflictException: 409"
 	neutronBadRequestText = "BadRequestException: 400"
 )
 
-// vipErrorClasses classify failures to create the VIP port of a new load balancer, by a part of Octavia's message. ovn,
-// and amphora before 2023.2 and from 2025.2, pass Neutron's message on (neutron_lib/exceptions/__init__.py,
-// neutron/ipam/exceptions.py).
+// vipErrorClasses classify a failure to create the VIP port of a new load balancer by a substring of Octavia's message.
+// The ovn provider passes on Neutron's message, and so does the amphora provider before 2023.2 and from 2025.2
+// (neutron_lib/exceptions/__init__.py, neutron/ipam/exceptions.py).
 var vipErrorClasses = []struct {
 	part  string
 	class error
@@ -76,8 +76,8 @@ var vipErrorClasses = []struct {
 	{"NotFoundException: 404", cloud.ErrInvalid},
 }
 
-// classifyCreateError returns the class of Octavia's error for a new load balancer. A provider that reports an error
-// aborts the transaction: nothing was created (octavia/api/v2/controllers/load_balancer.py, post).
+// classifyCreateError returns the error class for a failed creation of a load balancer, or nil. An error from the
+// provider aborts Octavia's transaction, so nothing was created (octavia/api/v2/controllers/load_balancer.py, post).
 func classifyCreateError(resp session.ErrorResponse) error {
 	provider := strings.HasPrefix(resp.Message, "Provider '") && strings.Contains(resp.Message, "reports error")
 	if resp.Status != http.StatusConflict && (resp.Status != http.StatusInternalServerError || !provider) {
@@ -94,9 +94,9 @@ func classifyCreateError(resp session.ErrorResponse) error {
 	return nil
 }
 
-// explainRefusal adds what Octavia's refusal of a new load balancer leaves out: Neutron's likely reasons, or the
-// setting to change.
-func explainRefusal(err error) error {
+// explainCreateError adds a hint to the error for a rejected load balancer: Neutron's likely reasons, or the setting to
+// change.
+func explainCreateError(err error) error {
 	var cloudErr *cloud.Error
 	if !errors.As(err, &cloudErr) {
 		return err
@@ -113,8 +113,8 @@ func explainRefusal(err error) error {
 	return err
 }
 
-// explainListenerSize adds the remedy to Octavia's refusal of a listener that is too large. Its lists can only be written
-// as a whole, so no smaller request can replace that one.
+// explainListenerSize adds advice to the error for a listener request that is too large. The request cannot be split,
+// because a listener's lists can only be written as a whole.
 func explainListenerSize(err error) error {
 	if cloudErr, ok := errors.AsType[*cloud.Error](err); ok && errors.Is(err, cloud.ErrTooLarge) {
 		cloudErr.Message += " (the source ranges, certificate references and tags of a port must fit into one request, which is 114,688 bytes by default; " +
@@ -123,15 +123,15 @@ func explainListenerSize(err error) error {
 	return err
 }
 
-// classifyOctaviaNotFound distinguishes a 404 for the object of the call from one for an object in its body, and from a
-// path that this Octavia does not serve. Octavia names the missing object by ID, so a message without the ID comes from
-// a gateway and says nothing about the object.
+// classifyOctaviaNotFound classifies a 404. It can refer to the object in the URL, to an object in the request body, or
+// to a path that this Octavia does not serve. Octavia's message always has the ID of the missing object, so a 404
+// without the ID of the object in the URL, such as one from a gateway, does not mean that this object is deleted.
 func classifyOctaviaNotFound(resp session.ErrorResponse) error {
-	about := slices.ContainsFunc(resp.Path, func(segment string) bool {
-		return len(segment) >= shortestID && strings.Contains(resp.Message, segment)
+	namesObject := slices.ContainsFunc(resp.Path, func(segment string) bool {
+		return len(segment) >= minIDLength && strings.Contains(resp.Message, segment)
 	})
 	switch {
-	case !resp.Known || about:
+	case !resp.Known || namesObject:
 		return nil // the usual case
 	case resp.Write() && strings.HasSuffix(resp.Message, "not found."):
 		return cloud.ErrInvalid
@@ -141,17 +141,17 @@ func classifyOctaviaNotFound(resp session.ErrorResponse) error {
 	return cloud.ErrUnavailable
 }
 
-// shortestID is the length of a UUID: no other segment of a path is so long.
-const shortestID = 32
+// minIDLength is the length of a UUID without hyphens. In a path, only IDs are that long.
+const minIDLength = 32
 
-// octaviaConflict classifies a 409. A new load balancer cannot be busy, so the conflict is then its address, its port
-// or a Neutron quota.
-func octaviaConflict(resp session.ErrorResponse) error {
+// classifyOctaviaConflict classifies a 409. A load balancer that is being created cannot be busy, so a conflict on
+// creation is about its address, its port or a Neutron quota.
+func classifyOctaviaConflict(resp session.ErrorResponse) error {
 	contains := func(part string) bool { return strings.Contains(resp.Message, part) }
 	switch {
 	case resp.IsQuota() || contains("No more IP addresses"):
 		return cloud.ErrQuota
-	case resp.Name == opBalancerCreate.Name, slices.ContainsFunc(conflicts, contains):
+	case resp.Name == opBalancerCreate.Name, slices.ContainsFunc(permanentConflicts, contains):
 		return cloud.ErrInvalid
 	}
 	return nil

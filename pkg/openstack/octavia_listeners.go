@@ -12,9 +12,9 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// Operations on listeners (https://docs.openstack.org/api-ref/load-balancer/v2/#listeners). Updates are idempotent:
-// while the first write is in progress the second is refused. IDs are never reused, so a delete may be retried too.
-// Both hold for everything in Octavia.
+// Operations on listeners (https://docs.openstack.org/api-ref/load-balancer/v2/#listeners). An update may be retried,
+// because Octavia rejects a second write while the first is in progress. A delete may be retried, because IDs are never
+// reused. The same applies to all other Octavia resources.
 var (
 	opListenerList   = session.Operation{Name: "loadbalancer_listener_list", Method: http.MethodGet}
 	opListenerCreate = session.Operation{Name: "loadbalancer_listener_create", Method: http.MethodPost}
@@ -47,9 +47,9 @@ type octaviaListener struct {
 	HSTSSubdomains       bool                        `json:"hsts_include_subdomains"`
 	HSTSPreload          bool                        `json:"hsts_preload"`
 	DefaultPool          string                      `json:"default_pool_id"`
-	L7Policies           []onlyID                    `json:"l7policies"`
+	L7Policies           []objectRef                 `json:"l7policies"`
 	ClientAuthentication string                      `json:"client_authentication"`
-	Balancers            []onlyID                    `json:"loadbalancers"`
+	Balancers            []objectRef                 `json:"loadbalancers"`
 }
 
 func (l octaviaListener) toTree(balancerID string) tree.Listener {
@@ -93,12 +93,12 @@ func (l octaviaListener) settings() tree.ListenerSettings {
 
 // setListener adds the fields that are not nil.
 func setListener(in body, s tree.ListenerSettings) {
-	setTo(in, "admin_state_up", s.AdminUp)
-	setTo(in, "connection_limit", s.ConnectionLimit)
-	setTo(in, "timeout_client_data", s.TimeoutClientData)
-	setTo(in, "timeout_member_connect", s.TimeoutMemberConnect)
-	setTo(in, "timeout_member_data", s.TimeoutMemberData)
-	setTo(in, "timeout_tcp_inspect", s.TimeoutTCPInspect)
+	setIfNotNil(in, "admin_state_up", s.AdminUp)
+	setIfNotNil(in, "connection_limit", s.ConnectionLimit)
+	setIfNotNil(in, "timeout_client_data", s.TimeoutClientData)
+	setIfNotNil(in, "timeout_member_connect", s.TimeoutMemberConnect)
+	setIfNotNil(in, "timeout_member_data", s.TimeoutMemberData)
+	setIfNotNil(in, "timeout_tcp_inspect", s.TimeoutTCPInspect)
 	setList(in, "allowed_cidrs", s.AllowedCIDRs)
 	if s.InsertHeaders != nil {
 		in["insert_headers"] = s.InsertHeaders
@@ -121,20 +121,20 @@ func setListener(in body, s tree.ListenerSettings) {
 // newListener returns the request body for a new listener, without its pool.
 func newListener(desired tree.Listener) body {
 	out := body{"protocol": desired.Protocol, "protocol_port": desired.Port}
-	setText(out, "name", desired.Name)
+	setIfNotEmpty(out, "name", desired.Name)
 	setList(out, "tags", desired.Tags)
 	settings := desired.Settings
 	if settings.HSTS != nil && settings.HSTS.MaxAge == 0 {
 		settings.HSTS = nil
 	}
 	setListener(out, settings)
-	return out.withoutNone()
+	return out.withoutEmptyFields()
 }
 
 // Listeners implements cloudapi.Cloud.
 func (c *Client) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
-	found, err := session.Select(ctx, c.session, partListing(opListenerList, balancerID, "lbaas", "listeners"),
-		func(l *octaviaListener) bool { return isPartOf(balancerID, l.Balancers) })
+	found, err := session.Select(ctx, c.session, childListing(opListenerList, balancerID, "lbaas", "listeners"),
+		func(l *octaviaListener) bool { return isChildOf(balancerID, l.Balancers) })
 	if err != nil {
 		return nil, err
 	}
@@ -151,24 +151,24 @@ func (c *Client) Listeners(ctx context.Context, balancerID string) ([]tree.Liste
 	return out, nil
 }
 
-// partListing lists the child objects of a load balancer, or of the whole project ("").
-func partListing(op session.Operation, balancerID string, path ...string) session.Listing {
+// childListing describes a list of the child resources of a load balancer, or of the whole project if balancerID is "".
+func childListing(op session.Operation, balancerID string, path ...string) session.Listing {
 	if balancerID == "" {
 		return session.Listing{Op: op, Service: octaviaService, Path: path, ProjectScoped: true}
 	}
 	return session.Listing{Op: op, Service: octaviaService, Path: path, Query: url.Values{"loadbalancer_id": {balancerID}}}
 }
 
-// isPartOf repeats the filter of partListing, which an Octavia with allow_filtering=false ignores.
-func isPartOf(balancerID string, parents []onlyID) bool {
-	return balancerID == "" || slices.Contains(parents, onlyID{ID: balancerID})
+// isChildOf applies the filter of childListing on the client, because Octavia ignores it if allow_filtering is false.
+func isChildOf(balancerID string, parents []objectRef) bool {
+	return balancerID == "" || slices.Contains(parents, objectRef{ID: balancerID})
 }
 
 // CreateListener implements cloudapi.Cloud.
 func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, desired tree.Listener) (tree.Listener, error) {
 	wanted := newListener(desired)
 	wanted["loadbalancer_id"] = balancerID
-	setText(wanted, "default_pool_id", poolID)
+	setIfNotEmpty(wanted, "default_pool_id", poolID)
 	var resp struct {
 		Listener octaviaListener `json:"listener"`
 	}
@@ -184,7 +184,7 @@ func (c *Client) CreateListener(ctx context.Context, balancerID, poolID string, 
 // UpdateListener implements cloudapi.Cloud.
 func (c *Client) UpdateListener(ctx context.Context, id string, change cloudapi.ListenerChange) error {
 	wanted := body{}
-	setTo(wanted, "name", change.Name)
+	setIfNotNil(wanted, "name", change.Name)
 	setList(wanted, "tags", change.Tags)
 	setOrClear(wanted, "default_pool_id", change.PoolID)
 	setListener(wanted, change.Settings)

@@ -39,8 +39,8 @@ type octaviaMember struct {
 	Operating      tree.Operating    `json:"operating_status"`
 }
 
-// drainedMark precedes tree.Member.DrainedFrom in the name of a member. The name is written in the same call as the
-// weight, and every API version has it.
+// drainedMark separates a drained member's name from its previous weight (tree.Member.DrainedFrom). The previous weight
+// is stored in the name because the name is written in the same call as the weight, and exists in every API version.
 const drainedMark = ", drained from weight "
 
 func memberName(m tree.Member) string {
@@ -73,7 +73,7 @@ func membersToTree(members []octaviaMember) []tree.Member {
 			Target: tree.Target{Address: canonicalAddress(m.Address), Port: m.Port},
 			ID:     m.ID, Name: name, SubnetID: m.SubnetID.pointer(), Weight: m.Weight, MonitorPort: m.MonitorPort.pointer(),
 			DrainedFrom: drainedFrom, MonitorAddress: m.MonitorAddress,
-			Disabled: isOff(m.AdminUp), Backup: m.Backup, Provisioning: m.Provisioning, Operating: m.Operating,
+			Disabled: isFalse(m.AdminUp), Backup: m.Backup, Provisioning: m.Provisioning, Operating: m.Operating,
 		})
 	}
 	slices.SortFunc(out, func(a, b tree.Member) int { return a.Compare(b.Target) })
@@ -122,13 +122,15 @@ func (c *Client) StatusMembers(ctx context.Context, balancerID string) (map[stri
 	return out, nil
 }
 
-// SetMembers implements cloudapi.Cloud. A nil field gets Octavia's default, also in existing members: weight
-// 1, its own port for the monitor (octavia/api/v2/types/member.py, MemberPOST). The name stays when it is "".
+// SetMembers implements cloudapi.Cloud. A nil field is reset to Octavia's default, even for an existing member: the
+// weight becomes 1, and the monitor uses the member's own port (octavia/api/v2/types/member.py, MemberPOST). An empty
+// name leaves the existing name unchanged.
 func (c *Client) SetMembers(ctx context.Context, poolID string, members []tree.Member) error {
 	return c.putMembers(ctx, poolID, members, nil)
 }
 
-// AddMembers creates or updates members in one call, and leaves the other members of the pool. It needs Octavia 2.11.
+// AddMembers creates or updates members in one call, and leaves the pool's other members unchanged. It requires Octavia
+// API version 2.11.
 func (c *Client) AddMembers(ctx context.Context, poolID string, members []tree.Member) error {
 	return c.putMembers(ctx, poolID, members, url.Values{"additive_only": {"true"}})
 }
@@ -177,8 +179,8 @@ func newMembers(members []tree.Member) []body {
 
 func newMember(m tree.Member) body {
 	out := body{"address": m.Address, "protocol_port": m.Port}
-	setText(out, "name", memberName(m))
-	setText(out, "monitor_address", m.MonitorAddress)
+	setIfNotEmpty(out, "name", memberName(m))
+	setIfNotEmpty(out, "monitor_address", m.MonitorAddress)
 	if m.Disabled {
 		out["admin_state_up"] = false
 	}
@@ -186,17 +188,17 @@ func newMember(m tree.Member) body {
 		out["backup"] = true
 	}
 	if m.SubnetID != nil {
-		setText(out, "subnet_id", *m.SubnetID)
+		setIfNotEmpty(out, "subnet_id", *m.SubnetID)
 	}
-	setTo(out, "weight", m.Weight)
+	setIfNotNil(out, "weight", m.Weight)
 	if m.MonitorPort != nil && *m.MonitorPort != 0 {
 		out["monitor_port"] = *m.MonitorPort
 	}
 	return out
 }
 
-// changedMember is newMember for a member that may already exist: it resets a separate monitor port to the member's own
-// port.
+// changedMember is like newMember, but for a member that may already exist. It sends a MonitorPort of 0 as null, which
+// makes the monitor use the member's own port again.
 func changedMember(m tree.Member) body {
 	out := newMember(m)
 	if m.MonitorPort != nil && *m.MonitorPort == 0 {

@@ -32,7 +32,7 @@ type octaviaMonitor struct {
 	URLPath        *string           `json:"url_path"`
 	ExpectedCodes  *string           `json:"expected_codes"`
 	AdminUp        *bool             `json:"admin_state_up"`
-	Pools          []onlyID          `json:"pools"`
+	Pools          []objectRef       `json:"pools"`
 	Provisioning   tree.Provisioning `json:"provisioning_status"`
 }
 
@@ -43,20 +43,20 @@ func (m octaviaMonitor) toTree(poolID string) tree.Monitor {
 	return tree.Monitor{
 		ID: m.ID, PoolID: poolID, Name: m.Name, Type: m.Type, Delay: m.Delay, Timeout: m.Timeout,
 		MaxRetries: m.MaxRetries, MaxRetriesDown: m.MaxRetriesDown,
-		HTTPMethod: m.HTTPMethod, URLPath: m.URLPath, ExpectedCodes: m.ExpectedCodes, Disabled: isOff(m.AdminUp), Provisioning: m.Provisioning,
+		HTTPMethod: m.HTTPMethod, URLPath: m.URLPath, ExpectedCodes: m.ExpectedCodes, Disabled: isFalse(m.AdminUp), Provisioning: m.Provisioning,
 	}
 }
 
 // setMonitor adds the fields that are not nil, and the name unless it is "".
 func setMonitor(in body, m tree.Monitor) {
-	setText(in, "name", m.Name)
-	setTo(in, "delay", m.Delay)
-	setTo(in, "timeout", m.Timeout)
-	setTo(in, "max_retries", m.MaxRetries)
-	setTo(in, "max_retries_down", m.MaxRetriesDown)
-	setTo(in, "http_method", m.HTTPMethod)
-	setTo(in, "url_path", m.URLPath)
-	setTo(in, "expected_codes", m.ExpectedCodes)
+	setIfNotEmpty(in, "name", m.Name)
+	setIfNotNil(in, "delay", m.Delay)
+	setIfNotNil(in, "timeout", m.Timeout)
+	setIfNotNil(in, "max_retries", m.MaxRetries)
+	setIfNotNil(in, "max_retries_down", m.MaxRetriesDown)
+	setIfNotNil(in, "http_method", m.HTTPMethod)
+	setIfNotNil(in, "url_path", m.URLPath)
+	setIfNotNil(in, "expected_codes", m.ExpectedCodes)
 }
 
 func newMonitor(desired tree.Monitor) body {
@@ -67,7 +67,7 @@ func newMonitor(desired tree.Monitor) body {
 
 // Monitors implements cloudapi.Cloud.
 func (c *Client) Monitors(ctx context.Context) ([]tree.Monitor, error) {
-	found, err := session.Collect[octaviaMonitor](ctx, c.session, partListing(opMonitorList, "", "lbaas", "healthmonitors"))
+	found, err := session.Collect[octaviaMonitor](ctx, c.session, childListing(opMonitorList, "", "lbaas", "healthmonitors"))
 	if err != nil {
 		return nil, err
 	}

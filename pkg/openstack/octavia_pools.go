@@ -35,13 +35,13 @@ type octaviaPool struct {
 	Members      []octaviaMember        `json:"members"`
 	MonitorID    string                 `json:"healthmonitor_id"`
 	Monitor      *octaviaMonitor        `json:"healthmonitor"`
-	Listeners    []onlyID               `json:"listeners"`
-	Balancers    []onlyID               `json:"loadbalancers"`
+	Listeners    []objectRef            `json:"listeners"`
+	Balancers    []objectRef            `json:"loadbalancers"`
 	CreatedAt    string                 `json:"created_at"`
 	UpdatedAt    string                 `json:"updated_at"`
 }
 
-// persistence is session_persistence.
+// persistence is the session_persistence field of a pool.
 type persistence struct {
 	Type        string  `json:"type"`
 	CookieName  *string `json:"cookie_name"`
@@ -66,7 +66,7 @@ func (p *persistence) toTree() *tree.Persistence {
 	return out
 }
 
-// toTree leaves out members and monitor.
+// toTree converts the pool without its members and health monitor.
 func (p octaviaPool) toTree(balancerID string) tree.Pool {
 	out := tree.Pool{
 		ID: p.ID, BalancerID: balancerID, Name: p.Name, Tags: sorted(p.Tags), Protocol: p.Protocol,
@@ -101,20 +101,20 @@ func (p octaviaPool) toFullTree(balancerID string) tree.Pool {
 
 // setPool adds the fields that are not nil.
 func setPool(in body, s tree.PoolSettings) {
-	setTo(in, "admin_state_up", s.AdminUp)
-	setTo(in, "lb_algorithm", s.Method)
-	setTo(in, "tls_enabled", s.TLSEnabled)
+	setIfNotNil(in, "admin_state_up", s.AdminUp)
+	setIfNotNil(in, "lb_algorithm", s.Method)
+	setIfNotNil(in, "tls_enabled", s.TLSEnabled)
 	switch {
 	case s.Persistence == nil:
 	case s.Persistence.Type == "":
 		in["session_persistence"] = nil
 	default:
 		wanted := body{"type": s.Persistence.Type}
-		setText(wanted, "cookie_name", s.Persistence.CookieName)
+		setIfNotEmpty(wanted, "cookie_name", s.Persistence.CookieName)
 		if s.Persistence.Timeout != 0 {
 			wanted["persistence_timeout"] = s.Persistence.Timeout
 		}
-		setText(wanted, "persistence_granularity", s.Persistence.Granularity)
+		setIfNotEmpty(wanted, "persistence_granularity", s.Persistence.Granularity)
 		in["session_persistence"] = wanted
 	}
 }
@@ -122,10 +122,10 @@ func setPool(in body, s tree.PoolSettings) {
 // newPool returns the request body for a new pool, without members and monitor.
 func newPool(desired tree.Pool) body {
 	out := body{"protocol": desired.Protocol}
-	setText(out, "name", desired.Name)
+	setIfNotEmpty(out, "name", desired.Name)
 	setList(out, "tags", desired.Tags)
 	setPool(out, desired.Settings)
-	return out.withoutNone()
+	return out.withoutEmptyFields()
 }
 
 // newPoolWithChildren is newPool with the members and the monitor.
@@ -142,8 +142,8 @@ func newPoolWithChildren(desired tree.Pool) body {
 
 // Pools implements cloudapi.Cloud.
 func (c *Client) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
-	found, err := session.Select(ctx, c.session, partListing(opPoolList, balancerID, "lbaas", "pools"),
-		func(p *octaviaPool) bool { return isPartOf(balancerID, p.Balancers) })
+	found, err := session.Select(ctx, c.session, childListing(opPoolList, balancerID, "lbaas", "pools"),
+		func(p *octaviaPool) bool { return isChildOf(balancerID, p.Balancers) })
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +174,7 @@ func (c *Client) CreatePool(ctx context.Context, balancerID string, desired tree
 // UpdatePool implements cloudapi.Cloud.
 func (c *Client) UpdatePool(ctx context.Context, id string, change cloudapi.PoolChange) error {
 	wanted := body{}
-	setTo(wanted, "name", change.Name)
+	setIfNotNil(wanted, "name", change.Name)
 	setList(wanted, "tags", change.Tags)
 	setPool(wanted, change.Settings)
 	if err := c.setTLSDefaults(ctx, wanted); err != nil {
@@ -183,10 +183,10 @@ func (c *Client) UpdatePool(ctx context.Context, id string, change cloudapi.Pool
 	return c.sendOctavia(ctx, session.Request{Op: opPoolUpdate, Path: []string{"lbaas", "pools", id}, Body: body{"pool": wanted}})
 }
 
-// setTLSDefaults asks for Octavia's default TLS versions and ciphers where TLS to the members is
-// turned on: Octavia itself sets them only on a new pool (octavia/db/prepare.py, create_pool), and
-// without them a pool accepts every version. An update sets them for null, since Wallaby, API 2.24
-// (octavia/api/v2/controllers/pool.py, put). For ALPN it has no such default.
+// setTLSDefaults requests Octavia's default TLS versions and ciphers if the update enables TLS to the members. Octavia
+// applies these defaults by itself only to a new pool (octavia/db/prepare.py, create_pool), and a pool without them
+// accepts every TLS version. Since Wallaby (API 2.24), an update applies them to fields that are null
+// (octavia/api/v2/controllers/pool.py, put). There is no such default for ALPN.
 func (c *Client) setTLSDefaults(ctx context.Context, wanted body) error {
 	if wanted["tls_enabled"] != true {
 		return nil

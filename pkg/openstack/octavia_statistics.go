@@ -4,16 +4,13 @@ import (
 	"context"
 	"net/http"
 
-	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
 
 var opStatisticsGet = session.Operation{Name: "loadbalancer_stats_get", Method: http.MethodGet, Optional: true}
 
-var _ cloudapi.StatisticsCloud = (*Client)(nil)
-
-// Statistics implements cloudapi.StatisticsCloud.
+// Statistics implements cloudapi.Cloud.
 func (c *Client) Statistics(ctx context.Context, balancerID string) (tree.Statistics, error) {
 	var resp struct {
 		Stats struct {

@@ -13,27 +13,27 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// versionAge is how long a version is cached: it changes only when the cloud is upgraded.
-const versionAge = time.Hour
+// versionMaxAge is how long a version is cached: it changes only when the cloud is upgraded.
+const versionMaxAge = time.Hour
 
-var opBalancingVersions = session.Operation{Name: "loadbalancer_version_list", Method: http.MethodGet}
+var opOctaviaVersionList = session.Operation{Name: "loadbalancer_version_list", Method: http.MethodGet}
 
 // APIVersion implements cloudapi.Cloud.
 func (c *Client) APIVersion(ctx context.Context) (tree.Version, error) {
-	return c.octaviaVersion.Get(ctx, versionAge)
+	return c.octaviaVersion.Get(ctx, versionMaxAge)
 }
 
-// readOctaviaVersion reads the root of the service, which lists every version
-// since 2.0 (octavia/api/root_controller.py).
+// readOctaviaVersion returns the newest API version in the service's root document, which lists every version since 2.0
+// (octavia/api/root_controller.py).
 func (c *Client) readOctaviaVersion(ctx context.Context) (tree.Version, error) {
-	ctx, created := c.session.Begin(ctx, opBalancingVersions)
+	ctx, call := c.session.Begin(ctx, opOctaviaVersionList)
 	client, err := c.session.ServiceClient(ctx, octaviaService)
 	if err != nil {
-		return tree.Version{}, created.Classify(err)
+		return tree.Version{}, call.Classify(err)
 	}
 	root, err := session.WithoutVersion(client.Endpoint)
 	if err != nil {
-		return tree.Version{}, created.Classify(err)
+		return tree.Version{}, call.Classify(err)
 	}
 	var resp struct {
 		Versions []struct {
@@ -41,11 +41,11 @@ func (c *Client) readOctaviaVersion(ctx context.Context) (tree.Version, error) {
 		} `json:"versions"`
 	}
 	if err := session.Get(ctx, client, root.String(), &resp); err != nil {
-		return tree.Version{}, created.Classify(err)
+		return tree.Version{}, call.Classify(err)
 	}
 	var newest tree.Version
 	for _, version := range resp.Versions {
-		if v, ok := readVersion(version.ID); ok && v.Major == 2 && v.Minor >= newest.Minor {
+		if v, ok := parseVersion(version.ID); ok && v.Major == 2 && v.Minor >= newest.Minor {
 			newest = v
 		}
 	}
@@ -58,8 +58,8 @@ func (c *Client) readOctaviaVersion(ctx context.Context) (tree.Version, error) {
 	return newest, nil
 }
 
-// readVersion reads "v2.26".
-func readVersion(text string) (tree.Version, bool) {
+// parseVersion parses a version such as "v2.26".
+func parseVersion(text string) (tree.Version, bool) {
 	majorText, minorText, _ := strings.Cut(strings.TrimPrefix(text, "v"), ".")
 	major, err := strconv.Atoi(majorText)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// optional is a response field that distinguishes null ("none") from absent ("unknown": an older API, or another
-// provider).
+// optional is a response field for which null and absent differ. Null means that there is no value. Absent means that
+// the value is unknown, because the API version or the provider lacks the field.
 type optional[T any] struct {
 	isSet bool
 	value T
@@ -31,7 +31,7 @@ func (o optional[T]) pointer() *T {
 	return &o.value
 }
 
-// copyIfSet returns the list in the order of the response: empty for null, nil if it was absent.
+// copyIfSet returns a copy of the list. The result is empty if the field was null, and nil if it was absent.
 func copyIfSet(list optional[[]string]) []string {
 	if !list.isSet {
 		return nil
@@ -39,19 +39,19 @@ func copyIfSet(list optional[[]string]) []string {
 	return append([]string{}, list.value...)
 }
 
-// sorted is copyIfSet, sorted.
+// sorted is like copyIfSet, but sorts the result.
 func sorted(list optional[[]string]) []string {
 	out := copyIfSet(list)
 	slices.Sort(out)
 	return out
 }
 
-// onlyID is an object of which a response has only the ID.
-type onlyID struct {
+// objectRef is a reference to an object in a response. It has only the ID.
+type objectRef struct {
 	ID string `json:"id"`
 }
 
-func idsOf(objects []onlyID) []string {
+func idsOf(objects []objectRef) []string {
 	out := make([]string, 0, len(objects))
 	for _, object := range objects {
 		out = append(out, object.ID)
@@ -60,7 +60,7 @@ func idsOf(objects []onlyID) []string {
 	return out
 }
 
-func firstID(objects []onlyID) string {
+func firstID(objects []objectRef) string {
 	if len(objects) == 0 {
 		return ""
 	}

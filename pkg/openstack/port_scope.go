@@ -13,85 +13,92 @@ import (
 )
 
 const (
-	// crowd is how many ports of others a project may have before only the cluster's are read. So many cost 0.4 MB.
-	crowd = 600
-	// vipMemory is how long the VIP ports of a load balancer are known after it was last read.
-	vipMemory = time.Hour
-	// wholeListTime is how long all ports are listed after Neutron refused or ignored a filter.
-	wholeListTime = time.Hour
+	// maxUnrelatedPorts is the number of ports outside the cluster above which the client lists only the cluster's
+	// ports. A list of this many ports is about 0.4 MB.
+	maxUnrelatedPorts = 600
+	// vipRetention is how long the client remembers the VIP ports of a load balancer after last reading it.
+	vipRetention = time.Hour
+	// filterSuspension is how long the client lists all ports after Neutron has rejected or ignored a filter.
+	filterSuspension = time.Hour
 )
 
-// portScope knows which ports concern the cluster, and whether it pays to read only those. It completes what the
-// cluster names with what the client sees of load balancers and security groups.
+// portScope tracks which ports are relevant to the cluster, and decides whether listing only those is cheaper than
+// listing all ports of the project. It combines the scope from SetPortScope with the load balancers and security groups
+// that the client has read.
 type portScope struct {
 	mu sync.Mutex
-	// cluster is nil where the whole project is of interest.
+	// cluster is the function from SetPortScope. If it is nil, the client always lists all ports of the project.
 	cluster func() neutron.Scope
-	// all and own are the lengths of the last list of the project's ports, and of the cluster's or its estimate.
-	all, own   int
-	wholeUntil time.Time
-	vips       map[string]vipPorts // by load balancer
-	// groups are the managed security groups of all clusters in the project, by ID. The value is true once the client
-	// has tried to delete the group.
+	// projectPortCount is the length of the last list of all ports. clusterPortCount is the length of the last filtered
+	// list, or an estimate from the number of nodes.
+	projectPortCount, clusterPortCount int
+	suspendedUntil                     time.Time
+	vips                               map[string]vipPorts // by load balancer
+	// groups has the IDs of the managed security groups of all clusters in the project. The value is true if the client
+	// has failed to delete the group.
 	groups map[string]bool
 }
 
-// vipPorts are the ports of a load balancer's addresses.
+// vipPorts holds the IDs of a load balancer's VIP ports.
 type vipPorts struct {
 	byAddress map[string]string
-	// seen is when the load balancer was last read, asked when it was last created or looked for in particular.
-	seen, asked time.Time
+	// lastSeen is when the load balancer was last read in any way. lastTargeted is when it was last created, or looked
+	// up by ID, name or tag.
+	lastSeen, lastTargeted time.Time
 }
 
-// SetPortScope lets the client read only the ports of the scope, in a project that has many others (see Ports). scope
-// is called often and must not use the network.
+// SetPortScope allows the client to list only the ports in the scope if the project has many other ports (see Ports).
+// The scope function is called often, and must not use the network.
 func (c *Client) SetPortScope(scope func() neutron.Scope) {
 	c.scope.mu.Lock()
 	defer c.scope.mu.Unlock()
 	c.scope.cluster = scope
 }
 
-// crowded reports whether only the cluster's ports are to be read. That takes a request for each twenty nodes, so it pays
-// only if most ports are those of others.
-func (s *portScope) crowded() bool {
-	mostAreOthers := func() bool { return s.all-s.own > max(crowd, s.own) }
+// shouldFilter reports whether the client should list only the cluster's ports. A filtered list takes one request for
+// every twenty nodes, so it is cheaper only if most ports in the project are unrelated to the cluster.
+func (s *portScope) shouldFilter() bool {
+	mostAreUnrelated := func() bool { return s.projectPortCount-s.clusterPortCount > max(maxUnrelatedPorts, s.clusterPortCount) }
 	s.mu.Lock()
 	cluster := s.cluster
-	crowded := cluster != nil && mostAreOthers() && !time.Now().Before(s.wholeUntil)
+	filter := cluster != nil && mostAreUnrelated() && !time.Now().Before(s.suspendedUntil)
 	s.mu.Unlock()
-	if !crowded {
+	if !filter {
 		return false
 	}
-	// own may date from before the nodes joined. A node has up to two server IDs, one for each byte order of its UUID.
+	// The cluster may have grown since clusterPortCount was set. The scope has up to two server IDs for each node, one
+	// for each byte order of its system UUID.
 	nodes := len(cluster().With(neutron.Scope{}).Servers) / 2
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.own = max(s.own, nodes)
-	return mostAreOthers()
+	s.clusterPortCount = max(s.clusterPortCount, nodes)
+	return mostAreUnrelated()
 }
 
-func (s *portScope) countAll(n int) {
+func (s *portScope) setProjectPortCount(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.all = n
+	s.projectPortCount = n
 }
 
-func (s *portScope) countOwn(n int) {
+func (s *portScope) setClusterPortCount(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.own = n
+	s.clusterPortCount = n
 }
 
-// suspend makes crowded false for wholeListTime, and reports whether that is the first time.
-func (s *portScope) suspend() bool {
+// suspendFiltering makes shouldFilter return false for the duration of filterSuspension. It reports whether this is the
+// first suspension.
+func (s *portScope) suspendFiltering() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	first := s.wholeUntil.IsZero()
-	s.wholeUntil = time.Now().Add(wholeListTime)
+	first := s.suspendedUntil.IsZero()
+	s.suspendedUntil = time.Now().Add(filterSuspension)
 	return first
 }
 
-// current returns the scope with the load balancers replaced by their ports.
+// current returns the cluster's scope, with its load balancers replaced by their VIP ports. It adds the VIP ports of
+// load balancers that were recently created or looked up.
 func (s *portScope) current() neutron.Scope {
 	s.mu.Lock()
 	cluster := s.cluster
@@ -102,7 +109,7 @@ func (s *portScope) current() neutron.Scope {
 	defer s.mu.Unlock()
 	var ports []string
 	for id, vips := range s.vips {
-		if _, named := slices.BinarySearch(scope.Balancers, id); named || time.Since(vips.asked) < vipMemory {
+		if _, named := slices.BinarySearch(scope.Balancers, id); named || time.Since(vips.lastTargeted) < vipRetention {
 			ports = slices.AppendSeq(ports, maps.Values(vips.byAddress))
 		}
 	}
@@ -110,26 +117,28 @@ func (s *portScope) current() neutron.Scope {
 	return scope.With(neutron.Scope{Ports: ports})
 }
 
-// noteBalancers remembers VIP ports. asked is true unless the load balancers are just all that the project has.
-func (s *portScope) noteBalancers(balancers []tree.Balancer, asked bool) {
+// recordBalancers remembers the VIP ports of the load balancers. targeted is true if they were just created, or looked
+// up by ID, name or tag. Their ports then enter the scope immediately. It is false for a list of the whole project,
+// which may include the load balancers of other clusters.
+func (s *portScope) recordBalancers(balancers []tree.Balancer, targeted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cluster == nil {
 		return
 	}
 	now := time.Now()
-	maps.DeleteFunc(s.vips, func(_ string, vips vipPorts) bool { return now.Sub(vips.seen) > vipMemory })
+	maps.DeleteFunc(s.vips, func(_ string, vips vipPorts) bool { return now.Sub(vips.lastSeen) > vipRetention })
 	for i := range balancers {
 		b := &balancers[i]
 		if b.VIP.PortID == "" {
 			continue // only its status was read
 		}
-		vips := vipPorts{byAddress: map[string]string{b.VIP.Address: b.VIP.PortID}, seen: now, asked: s.vips[b.ID].asked}
+		vips := vipPorts{byAddress: map[string]string{b.VIP.Address: b.VIP.PortID}, lastSeen: now, lastTargeted: s.vips[b.ID].lastTargeted}
 		for _, vip := range b.AdditionalVIPs {
 			vips.byAddress[vip.Address] = vip.PortID
 		}
-		if asked {
-			vips.asked = now
+		if targeted {
+			vips.lastTargeted = now
 		}
 		s.vips[b.ID] = vips
 	}
@@ -142,9 +151,9 @@ func (s *portScope) vipPort(balancerID, address string) string {
 	return s.vips[balancerID].byAddress[address]
 }
 
-// noteGroups remembers the managed ones of the groups, which are all of the project if complete is true. It reports
-// whether one is new.
-func (s *portScope) noteGroups(groups []tree.SecurityGroup, complete bool) (news bool) {
+// recordGroups remembers the managed security groups among groups, and reports whether any of them is new. If complete
+// is true, groups is the project's whole list, and all other groups are forgotten.
+func (s *portScope) recordGroups(groups []neutron.SecurityGroup, complete bool) (hasNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.groups
@@ -153,22 +162,23 @@ func (s *portScope) noteGroups(groups []tree.SecurityGroup, complete bool) (news
 	}
 	for i := range groups {
 		if strings.HasPrefix(groups[i].Name, owner.SecurityGroupPrefix) {
-			leaving, known := before[groups[i].ID]
-			s.groups[groups[i].ID], news = leaving, news || !known
+			deletionFailed, known := before[groups[i].ID]
+			s.groups[groups[i].ID], hasNew = deletionFailed, hasNew || !known
 		}
 	}
-	return news
+	return hasNew
 }
 
-// noteLeaving marks a group whose ports matter because they keep it from being deleted.
-func (s *portScope) noteLeaving(id string) {
+// recordFailedDeletion marks a security group that could not be deleted. Filtered lists then include the ports that
+// have the group, because they block its deletion.
+func (s *portScope) recordFailedDeletion(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.groups[id] = true
 }
 
-// groupsOf returns the managed groups that one of the ports carries, and those that could not be deleted.
-func (s *portScope) groupsOf(ports []neutron.Port) []string {
+// relevantGroups returns the managed security groups that are on any of the ports, and those that could not be deleted.
+func (s *portScope) relevantGroups(ports []neutron.Port) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found := maps.Clone(s.groups)

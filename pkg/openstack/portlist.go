@@ -11,15 +11,15 @@ import (
 //
 // Updates are applied lazily, on the next access: a thousand writes between two reads cost a thousand small records and
 // one copy, not a thousand copies.
-type portList struct{ at *portVersion }
+type portList struct{ latest *portVersion }
 
-// portVersion is the list after one more update.
+// portVersion is one state of a portList: the previous state plus one updated port.
 type portVersion struct {
 	lock *sync.Mutex // shared by all versions of one read
-	// table is set once it has been built; until then the version consists of learned and before.
-	table   *portTable
-	before  *portVersion
-	learned neutron.Port
+	// table is nil until this version is first accessed. Until then, previous and update define it.
+	table    *portTable
+	previous *portVersion
+	update   neutron.Port
 }
 
 // portTable holds the ports of one read. It is immutable.
@@ -28,16 +28,17 @@ type portTable struct {
 	index map[string]int // by port id
 }
 
-// newPortList takes ownership of the ports, which are distinct.
+// newPortList returns a list of the ports, which must have distinct IDs. It takes ownership of the slice. Each trunk
+// subport gets the ID and the device ID of its parent.
 func newPortList(ports []neutron.Port, parents trunkParents) portList {
-	created := &portTable{ports: ports, index: make(map[string]int, len(ports))}
+	table := &portTable{ports: ports, index: make(map[string]int, len(ports))}
 	for i := range ports {
 		if parent, found := parents[ports[i].ID]; found {
 			ports[i].TrunkParent, ports[i].DeviceID = parent.id, parent.deviceID
 		}
-		created.index[ports[i].ID] = i
+		table.index[ports[i].ID] = i
 	}
-	return portList{&portVersion{lock: &sync.Mutex{}, table: created}}
+	return portList{&portVersion{lock: &sync.Mutex{}, table: table}}
 }
 
 // trunkParents are the parent ports of trunks, by the ID of a subport.
@@ -54,7 +55,7 @@ func (parents trunkParents) add(port *neutronPort) {
 	}
 }
 
-// interner lets the ports of a list share the texts that most of them repeat.
+// interner deduplicates the strings that most ports in a list have in common, to save memory.
 type interner map[string]string
 
 func (known interner) compact(port *neutron.Port) {
@@ -76,39 +77,39 @@ func (known interner) intern(text *string) {
 	known[*text] = *text
 }
 
-// with returns the list with one port updated, unless the list has a later revision of it or does not have the port
-// yet; the next read adds it.
+// with returns a list in which one port is updated. The update has no effect if the list has a later revision of the
+// port, or does not contain the port. The next read from Neutron adds a missing port.
 func (l portList) with(port neutron.Port) portList {
-	if l.at == nil {
+	if l.latest == nil {
 		return l
 	}
-	return portList{&portVersion{lock: l.at.lock, before: l.at, learned: port}}
+	return portList{&portVersion{lock: l.latest.lock, previous: l.latest, update: port}}
 }
 
 // table returns the list with all updates applied.
 func (l portList) table() *portTable {
-	if l.at == nil {
+	if l.latest == nil {
 		return &portTable{}
 	}
-	l.at.lock.Lock()
-	defer l.at.lock.Unlock()
-	var learned []neutron.Port // the newest first
-	at := l.at
-	for ; at.table == nil; at = at.before {
-		learned = append(learned, at.learned)
+	l.latest.lock.Lock()
+	defer l.latest.lock.Unlock()
+	var updates []neutron.Port // the newest first
+	at := l.latest
+	for ; at.table == nil; at = at.previous {
+		updates = append(updates, at.update)
 	}
-	if len(learned) > 0 {
-		l.at.table = at.table.with(learned)
-		l.at.before, l.at.learned = nil, neutron.Port{}
+	if len(updates) > 0 {
+		l.latest.table = at.table.with(updates)
+		l.latest.previous, l.latest.update = nil, neutron.Port{}
 	}
-	return l.at.table
+	return l.latest.table
 }
 
-// with returns a copy with the updates applied, which are given newest first. Neutron leaves the device_id of a subport
-// to users, who mostly leave it empty.
-func (t *portTable) with(learned []neutron.Port) *portTable {
+// with returns a copy of the table with the updates applied. They must be ordered newest first. A trunk subport keeps
+// the device ID of its parent, because Neutron does not set a subport's device_id, and most users leave it empty.
+func (t *portTable) with(updates []neutron.Port) *portTable {
 	next := &portTable{ports: slices.Clone(t.ports), index: t.index}
-	for _, port := range slices.Backward(learned) {
+	for _, port := range slices.Backward(updates) {
 		at, known := next.index[port.ID]
 		if !known || next.ports[at].Revision > port.Revision {
 			continue

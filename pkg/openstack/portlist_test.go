@@ -61,7 +61,7 @@ func TestPortList_AnyOrder(t *testing.T) {
 func TestPortList_CopyOnRead(t *testing.T) {
 	list := newPortList([]neutron.Port{{ID: "p0"}, {ID: "p1"}}, nil)
 	first := list.table()
-	allocated := testing.AllocsPerRun(1000, func() { list = list.with(neutron.Port{ID: "p1", Revision: list.at.learned.Revision + 1}) })
+	allocated := testing.AllocsPerRun(1000, func() { list = list.with(neutron.Port{ID: "p1", Revision: list.latest.update.Revision + 1}) })
 	if allocated > 1 {
 		t.Errorf("got %v allocations a write, want 1", allocated)
 	}
@@ -69,7 +69,7 @@ func TestPortList_CopyOnRead(t *testing.T) {
 	if next.ports[1].Revision < 1000 || first.ports[1].Revision != 0 {
 		t.Errorf("got %+v after %+v, want what was learned last", next.ports, first.ports)
 	}
-	if list.table() != next || list.at.before != nil {
+	if list.table() != next || list.latest.previous != nil {
 		t.Error("the list is copied again for the next reader, or keeps what came before")
 	}
 	if empty := (portList{}).with(neutron.Port{ID: "p0"}).table(); len(empty.ports) != 0 {

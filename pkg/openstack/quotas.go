@@ -7,14 +7,15 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// The calls of this file are for checks of a project. The controllers make none of them, and their access rules allow none.
+// The calls in this file are for the CLI's checks of a project. The controllers make none of them, and the controllers'
+// access rules do not allow them.
 var (
 	opNetworkQuotaGet  = session.Operation{Name: "network_quota_get", Method: http.MethodGet, Optional: true}
 	opBalancerQuotaGet = session.Operation{Name: "loadbalancer_quota_get", Method: http.MethodGet, Optional: true}
 	opProviderList     = session.Operation{Name: "loadbalancer_provider_list", Method: http.MethodGet, Optional: true}
 )
 
-// Quota is the limit of a resource, -1 for none, and how much of it is taken.
+// Quota is the limit and the usage of one type of resource. A Limit of -1 means unlimited.
 type Quota struct{ Limit, Used int }
 
 // NetworkQuotas returns the project's quotas at Neutron by resource, such as "floatingip"

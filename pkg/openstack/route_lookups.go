@@ -10,19 +10,16 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/neutron"
 	"underlay/pkg/openstack/session"
-	"underlay/pkg/routes"
 )
 
-var _ routes.LookupAPI = (*Client)(nil)
-
-// PortsWithAddresses implements routes.LookupAPI. The list is not restricted to the token's project, because the owner of
-// a network may read the ports that other projects have on it.
+// PortsWithAddresses returns the ports that have one of the addresses as a fixed IP. The list is not restricted to the
+// token's project, because the owner of a network may read the ports that other projects have on it.
 func (c *Client) PortsWithAddresses(ctx context.Context, addresses []netip.Addr) ([]neutron.Port, error) {
 	var found []neutron.Port
-	for some := range slices.Chunk(addresses, filterValues) {
+	for batch := range slices.Chunk(addresses, maxFilterValues) {
 		listing := portListing(url.Values{"fields": portFields})
 		listing.ProjectScoped = false
-		for _, address := range some {
+		for _, address := range batch {
 			listing.Query.Add("fixed_ips", "ip_address="+address.String())
 		}
 		ports, err := session.Convert(ctx, c.session, listing, func(listed *neutronPort) *neutron.Port { return new(listed.port()) })
@@ -34,7 +31,7 @@ func (c *Client) PortsWithAddresses(ctx context.Context, addresses []netip.Addr)
 	return found, nil
 }
 
-// ServerDeleted implements routes.LookupAPI.
+// ServerDeleted reports whether Nova confirms that the server does not exist.
 func (c *Client) ServerDeleted(ctx context.Context, id string) (bool, error) {
 	_, err := c.Server(ctx, id)
 	if errors.Is(err, cloud.ErrNotFound) {

@@ -4,16 +4,16 @@ import "underlay/pkg/openstack/session"
 
 // The services in use (https://service-types.openstack.org).
 var (
-	network = session.Service{Kind: "network", Aliases: []string{"networking"}, Version: "v2.0", ClassifyError: neutronClass}
-	compute = session.Service{Kind: "compute", Version: "v2.1", Scoped: true, Minor: newestNova, Oldest: 1}
-	// Octavia serves the same under v2; v2.0 is the older name.
+	network = session.Service{Kind: "network", Aliases: []string{"networking"}, Version: "v2.0", ClassifyError: classifyNeutronError}
+	compute = session.Service{Kind: "compute", Version: "v2.1", Scoped: true, Minor: newestNovaMicroversion, Oldest: 1}
+	// Octavia serves the same API under v2 and under the older name v2.0.
 	octaviaService = session.Service{
-		Kind: "load-balancer", Version: "v2.0", ClassifyError: octaviaClass, LegacyRole: "load-balancer_member",
+		Kind: "load-balancer", Version: "v2.0", ClassifyError: classifyOctaviaError, LegacyRole: "load-balancer_member",
 		Advice: "ask the cloud's operator for Octavia, or set enabled=false in [LoadBalancer]",
 	}
 )
 
-// newestNova is the newest minor version of the compute API that matters here
+// newestNovaMicroversion is the newest minor version of the compute API that matters here
 // (https://docs.openstack.org/nova/latest/reference/api-microversion-history.html):
 //
 //	2.47  the server carries its flavor's name
@@ -22,4 +22,4 @@ var (
 //
 // Nothing that we read changed after 2.90. With an older cloud we use its latest microversion, and lose only the
 // features that it lacks.
-const newestNova = 90
+const newestNovaMicroversion = 90

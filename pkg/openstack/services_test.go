@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
@@ -76,9 +77,9 @@ func TestRouter_Interfaces(t *testing.T) {
 	ctx := t.Context()
 
 	router, err := w.client.Router(ctx, w.RouterID)
-	want := routes.Router{ID: w.RouterID, Name: "router", ProjectID: w.ProjectID(), Revision: w.Router(w.RouterID).Revision}
+	want := neutron.Router{ID: w.RouterID, Name: "router", ProjectID: w.ProjectID(), Revision: w.Router(w.RouterID).Revision}
 	want.GatewayNetworkID = w.External.ID
-	want.GatewayIPs = []routes.FixedIP{{SubnetID: w.External.SubnetIDs[0], Address: w.Router(w.RouterID).GatewayAddress}}
+	want.GatewayIPs = []neutron.FixedIP{{SubnetID: w.External.SubnetIDs[0], Address: w.Router(w.RouterID).GatewayAddress}}
 	if diff := gocmp.Diff(want, router); err != nil || diff != "" {
 		t.Errorf("router: %v (-want +got):\n%s", err, diff)
 	}
@@ -122,7 +123,7 @@ func TestRouter_Interfaces(t *testing.T) {
 func TestRoutes(t *testing.T) {
 	w := newCloud(t, simulator.Options{MaxRoutes: 3}, 0)
 	ctx := t.Context()
-	first := []routes.Route{{Destination: "10.0.0.0/24", NextHop: "192.0.2.10"}, {Destination: "2001:db8:1::/64", NextHop: "2001:db8::10"}}
+	first := []neutron.Route{{Destination: "10.0.0.0/24", NextHop: "192.0.2.10"}, {Destination: "2001:db8:1::/64", NextHop: "2001:db8::10"}}
 	router, err := w.client.AddRoutes(ctx, w.RouterID, first)
 	if diff := gocmp.Diff(first, router.Routes); err != nil || diff != "" {
 		t.Errorf("add: %v (-want +got):\n%s", err, diff)
@@ -140,9 +141,9 @@ func TestRoutes(t *testing.T) {
 		t.Errorf("set none: got %v, %v", router.Routes, err)
 	}
 	w.ResetCalls()
-	for _, nothing := range []func() (routes.Router, error){
-		func() (routes.Router, error) { return w.client.AddRoutes(ctx, w.RouterID, nil) },
-		func() (routes.Router, error) { return w.client.RemoveRoutes(ctx, w.RouterID, nil) },
+	for _, nothing := range []func() (neutron.Router, error){
+		func() (neutron.Router, error) { return w.client.AddRoutes(ctx, w.RouterID, nil) },
+		func() (neutron.Router, error) { return w.client.RemoveRoutes(ctx, w.RouterID, nil) },
 	} {
 		if router, err := nothing(); err != nil || router.ID != w.RouterID {
 			t.Errorf("nothing to do: got %v, %v; want the router", router, err)
@@ -152,12 +153,12 @@ func TestRoutes(t *testing.T) {
 
 	tests := []struct {
 		name   string
-		routes []routes.Route
+		routes []neutron.Route
 		want   error
 		kind   string
 	}{
 		{"too many", manyRoutes(4), cloud.ErrQuota, "RoutesExhausted"},
-		{"next hop nowhere", []routes.Route{{Destination: "10.9.0.0/24", NextHop: "172.16.0.1"}}, cloud.ErrInvalid, "InvalidRoutes"},
+		{"next hop nowhere", []neutron.Route{{Destination: "10.9.0.0/24", NextHop: "172.16.0.1"}}, cloud.ErrInvalid, "InvalidRoutes"},
 	}
 	for _, test := range tests {
 		_, err := w.client.AddRoutes(ctx, w.RouterID, test.routes)
@@ -171,10 +172,10 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-func manyRoutes(n int) []routes.Route {
-	var out []routes.Route
+func manyRoutes(n int) []neutron.Route {
+	var out []neutron.Route
 	for i := range n {
-		out = append(out, routes.Route{Destination: fmt.Sprintf("10.0.%d.0/24", i), NextHop: fmt.Sprintf("192.0.2.%d", 10+i)})
+		out = append(out, neutron.Route{Destination: fmt.Sprintf("10.0.%d.0/24", i), NextHop: fmt.Sprintf("192.0.2.%d", 10+i)})
 	}
 	return out
 }
@@ -305,7 +306,7 @@ func TestPorts_OwnProject(t *testing.T) {
 }
 
 // anyPairOrder: Neutron keeps address pairs as a set.
-var anyPairOrder = cmpopts.SortSlices(func(a, b routes.AddressPair) bool { return a.IPAddress < b.IPAddress })
+var anyPairOrder = cmpopts.SortSlices(func(a, b neutron.AddressPair) bool { return a.IPAddress < b.IPAddress })
 
 func TestPortFields(t *testing.T) {
 	w := newCloud(t, simulator.Options{}, 1)
@@ -323,14 +324,14 @@ func TestPortFields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := ports[slices.IndexFunc(ports, func(p routes.Port) bool { return p.ID == id })]
-	want := routes.Port{
+	got := ports[slices.IndexFunc(ports, func(p neutron.Port) bool { return p.ID == id })]
+	want := neutron.Port{
 		ID: id, Name: state.Name, NetworkID: w.Nodes.ID, DeviceID: server.ID, DeviceOwner: "compute:nova", Active: true,
 		PortSecurity: true, SecurityGroupIDs: state.SecurityGroups, Revision: state.Revision,
-		AddressPairs: []routes.AddressPair{{IPAddress: "10.0.0.0/24"}, {IPAddress: "192.0.2.100", MACAddress: "fa:16:3e:00:00:01"}},
+		AddressPairs: []neutron.AddressPair{{IPAddress: "10.0.0.0/24"}, {IPAddress: "192.0.2.100", MACAddress: "fa:16:3e:00:00:01"}},
 	}
 	for _, ip := range state.FixedIPs {
-		want.FixedIPs = append(want.FixedIPs, routes.FixedIP{SubnetID: ip.SubnetID, Address: ip.Address})
+		want.FixedIPs = append(want.FixedIPs, neutron.FixedIP{SubnetID: ip.SubnetID, Address: ip.Address})
 	}
 	if diff := gocmp.Diff(want, got, anyPairOrder); diff != "" {
 		t.Errorf("port (-want +got):\n%s", diff)
@@ -360,9 +361,9 @@ func TestPortListLearns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		at := slices.IndexFunc(before, func(p routes.Port) bool { return w.Port(p.ID).DeviceOwner == "compute:nova" })
+		at := slices.IndexFunc(before, func(p neutron.Port) bool { return w.Port(p.ID).DeviceOwner == "compute:nova" })
 		port := before[at]
-		pairs := []routes.AddressPair{{IPAddress: "10.0.0.0/24"}}
+		pairs := []neutron.AddressPair{{IPAddress: "10.0.0.0/24"}}
 		w.ResetCalls()
 		written, err := w.client.SetAddressPairs(ctx, port.ID, port.Revision, pairs)
 		if diff := gocmp.Diff(pairs, written.AddressPairs, anyPairOrder); err != nil || diff != "" {
@@ -407,10 +408,10 @@ func TestAddressPairErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := ports[slices.IndexFunc(ports, func(p routes.Port) bool { return w.Port(p.ID).DeviceOwner == "compute:nova" })]
-	var eleven []routes.AddressPair
+	port := ports[slices.IndexFunc(ports, func(p neutron.Port) bool { return w.Port(p.ID).DeviceOwner == "compute:nova" })]
+	var eleven []neutron.AddressPair
 	for n := range 11 {
-		eleven = append(eleven, routes.AddressPair{IPAddress: netip.AddrFrom4([4]byte{10, 0, byte(n), 0}).String() + "/24"})
+		eleven = append(eleven, neutron.AddressPair{IPAddress: netip.AddrFrom4([4]byte{10, 0, byte(n), 0}).String() + "/24"})
 	}
 	if _, err := w.client.SetAddressPairs(ctx, port.ID, port.Revision, eleven); !errors.Is(err, cloud.ErrQuota) {
 		t.Errorf("eleven pairs: got %v, want cloud.ErrQuota", err)
@@ -435,7 +436,7 @@ func TestTrunks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parent := before[slices.IndexFunc(before, func(p instances.Port) bool { return p.DeviceID == w.Servers()[0].ID })]
+	parent := before[slices.IndexFunc(before, func(p neutron.Port) bool { return p.DeviceID == w.Servers()[0].ID })]
 	sub := w.AddPort(simulator.PortSpec{NetworkID: w.Nodes.ID})
 	w.AddTrunk("trunk", parent.ID, sub)
 	w.ResetCalls()
@@ -443,7 +444,7 @@ func TestTrunks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := after[slices.IndexFunc(after, func(p instances.Port) bool { return p.ID == sub })]
+	got := after[slices.IndexFunc(after, func(p neutron.Port) bool { return p.ID == sub })]
 	if got.TrunkParent != parent.ID || !slices.Equal(parent.Addresses(), fixedIPs(w.Port(parent.ID))) || !parent.Active {
 		t.Errorf("got %+v under %+v, want the server's port as the parent", got, parent)
 	}
@@ -452,10 +453,10 @@ func TestTrunks(t *testing.T) {
 		t.Fatal(err)
 	}
 	after, err = w.client.Ports(ctx, time.Hour)
-	if err != nil || after[slices.IndexFunc(after, func(p instances.Port) bool { return p.ID == sub })].TrunkParent != parent.ID {
+	if err != nil || after[slices.IndexFunc(after, func(p neutron.Port) bool { return p.ID == sub })].TrunkParent != parent.ID {
 		t.Errorf("%v: the list forgot the parent when it learned about the subport", err)
 	}
-	if after[slices.IndexFunc(after, func(p instances.Port) bool { return p.ID == sub })].DeviceID != parent.DeviceID {
+	if after[slices.IndexFunc(after, func(p neutron.Port) bool { return p.ID == sub })].DeviceID != parent.DeviceID {
 		t.Error("the list forgot that the subport is the server's")
 	}
 }

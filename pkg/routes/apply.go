@@ -20,7 +20,7 @@ func (c *Controller) createRoute(ctx context.Context, obs *observation, desired 
 	// several batches.
 	var wg sync.WaitGroup
 	var portErr error
-	if port := obs.actual.ports.byID[desired.PortID]; obs.actual.enforcesPairs(port) {
+	if port := obs.actual.ports.Port(desired.PortID); obs.actual.enforcesPairs(port) {
 		wg.Go(func() { portErr = c.ensureAddressPairs(ctx, obs, desired) })
 	}
 	var routeErr error

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+
+	"underlay/internal/neutron"
 )
 
 // assessment is the difference between the desired and the actual state. ListRoutes and the function plan both use it,
@@ -41,14 +43,14 @@ func (s routeState) healthy() bool { return s.onRouter && s.allowedOnPort }
 type leftover struct {
 	routeKey
 	// routes has the route as Neutron spells it. It is empty if only address pairs are left.
-	routes []Route
+	routes []neutron.Route
 	ports  []string // the ports that still allow the prefix
 }
 
 // contestedRoute is a foreign route whose destination is the pod CIDR of a node of this cluster.
 type contestedRoute struct {
 	node  string
-	route Route
+	route neutron.Route
 	// portID is the port that has the route's next hop. That port belongs to no node.
 	portID string
 }
@@ -84,7 +86,7 @@ func assess(desired *Desired, actual *Actual) *assessment {
 	present := make(map[routeKey]bool, len(actual.Router.Routes))
 	leftovers := map[routeKey]*leftover{}
 	for _, r := range actual.Router.Routes {
-		key, ok := r.parseKey()
+		key, ok := parseKey(r)
 		if !ok {
 			continue
 		}
@@ -120,7 +122,7 @@ func assess(desired *Desired, actual *Actual) *assessment {
 
 // classifyUndesiredRoute handles a route on the router that is not desired. Depending on its owner, the route becomes a
 // leftover, becomes a contested route, or is ignored.
-func (a *assessment) classifyUndesiredRoute(key routeKey, r Route, desired *Desired, actual *Actual, leftovers map[routeKey]*leftover) {
+func (a *assessment) classifyUndesiredRoute(key routeKey, r neutron.Route, desired *Desired, actual *Actual, leftovers map[routeKey]*leftover) {
 	switch actual.ownerOf(key, desired) {
 	case ownedByCluster:
 		if leftovers[key] == nil {

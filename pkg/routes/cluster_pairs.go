@@ -3,7 +3,6 @@ package routes
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,22 +11,16 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/cloud"
-	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/internal/nodestate"
 	"underlay/internal/telemetry"
 )
 
-var (
-	eventClusterCIDRNotAllowed = telemetry.Event{
-		Reason: "ClusterCIDRNotAllowed", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
-		Meaning: "With `allow-cluster-cidr`, the cluster CIDR could not be added to the allowed address pairs of the node's port. A new node stays uninitialized. On any other node, pods need the network plugin's tunnel.",
-		Advice:  "Follow the message. If the cluster CIDR overlaps a subnet, see [the requirements](../how-to/keep-your-cni-plugin.md#keep-the-plugins-own-ipam).",
-	}
-	eventClusterPairsOff = telemetry.Event{
-		Reason: "AllowClusterCIDROff", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
-		Meaning: "`allow-cluster-cidr` was turned off. Existing nodes keep their address pairs, but new nodes get none. The event is recorded on the first Node in alphabetical order.",
-		Advice:  "Restore the setting, or [return to the tunnel](../how-to/keep-your-cni-plugin.md#return-to-the-tunnel) and remove the pairs.",
-	}
-)
+var eventClusterCIDRNotAllowed = telemetry.Event{
+	Reason: "ClusterCIDRNotAllowed", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed, Harm: telemetry.PossibleLoss,
+	Meaning: "With `--allow-cluster-cidr`, the cluster CIDR could not be added to the allowed address pairs of the node's port. A new node stays uninitialized. On any other node, pods need the network plugin's tunnel.",
+	Advice:  "Follow the message. If the cluster CIDR overlaps a subnet, see [the requirements](../how-to/keep-your-cni-plugin.md#keep-the-plugins-own-ipam).",
+}
 
 // PrepareNode allows the cluster CIDRs on the ports of a node that is being initialized, so that no pod starts on the
 // node while its ports would drop the pod's packets. The node must have the provider ID and the addresses that it is
@@ -44,10 +37,10 @@ func (c *Controller) PrepareNode(ctx context.Context, node *v1.Node) error {
 }
 
 func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
-	portsOfNode := func(obs *observation) []*Port {
-		return portsOf(node, internalIPs(node), obs.actual.ports, obs.actual.attached)
+	portsOfNode := func(obs *observation) []*neutron.Port {
+		return NodePorts(node, obs.actual.ports, obs.actual.attached.isOnRouter)
 	}
-	hasPorts := func(obs *observation) bool { return len(podTrafficPorts(node, portsOfNode(obs))) > 0 }
+	hasPorts := func(obs *observation) bool { return len(PodTrafficPorts(node, portsOfNode(obs))) > 0 }
 	obs := c.lastObservation.Load()
 	for _, reread := range []freshness{allowCached, freshPorts} {
 		if obs != nil && hasPorts(obs) {
@@ -84,8 +77,8 @@ func (c *Controller) planClusterCIDRPairs(ctx context.Context, s *snapshot, obs 
 	}
 	nodePorts, allMatched := map[string]*v1.Node{}, len(s.nodes) > 0
 	for _, node := range slices.SortedFunc(slices.Values(s.nodes), compareAge) {
-		ownPorts := portsOf(node, internalIPs(node), s.ports, obs.actual.attached)
-		allMatched = allMatched && (len(ownPorts) > 0 || !Uninitialized(node))
+		ownPorts := NodePorts(node, s.ports, obs.actual.attached.isOnRouter)
+		allMatched = allMatched && (len(ownPorts) > 0 || !nodestate.Uninitialized(node))
 		for _, port := range ownPorts {
 			nodePorts[port.ID] = node
 		}
@@ -152,7 +145,7 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 	var writes errgroup.Group
 	writes.SetLimit(maxParallelPortWrites)
 	for name, missing := range byNode {
-		if !Uninitialized(obs.nodes[name]) {
+		if !nodestate.Uninitialized(obs.nodes[name]) {
 			writes.Go(func() error {
 				c.restoreClusterPairs(ctx, obs, missing)
 				return nil
@@ -198,20 +191,7 @@ func (c *Controller) mayBeNodePort(obs *observation, portID string) bool {
 		if seen := obs.nodes[node.Name]; seen != nil && seen.UID == node.UID {
 			return false
 		}
-		ownPorts := portsOf(node, internalIPs(node), obs.actual.ports, obs.actual.attached)
-		return len(ownPorts) == 0 || slices.ContainsFunc(ownPorts, func(port *Port) bool { return port.ID == portID })
+		ownPorts := NodePorts(node, obs.actual.ports, obs.actual.attached.isOnRouter)
+		return len(ownPorts) == 0 || slices.ContainsFunc(ownPorts, func(port *neutron.Port) bool { return port.ID == portID })
 	})
-}
-
-// warnIfClusterPairsOff records a Warning event if allow-cluster-cidr is off but a node still has an address pair that
-// was added while the option was on.
-func (c *Controller) warnIfClusterPairsOff(obs *observation) {
-	if c.allowClusterCIDRs || len(obs.clusterPairs.kept) == 0 {
-		return
-	}
-	cidrs := sortedUnique(lists.Map(obs.clusterPairs.kept, func(pair portPrefix) netip.Prefix { return pair.prefix }), netip.Prefix.Compare)
-	c.recordEvent(firstByName(slices.Collect(maps.Values(obs.nodes))), eventClusterPairsOff, "", fmt.Sprintf(
-		"allow-cluster-cidr is off, so new nodes get no allowed address pair for %s, and their pods are unreachable without a tunnel. "+
-			"Existing nodes keep their pairs. Set the option again, or return to the tunnel and remove the pairs: docs/how-to/keep-your-cni-plugin.md#return-to-the-tunnel",
-		joinPrefixes(cidrs)))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"underlay/internal/advice"
 	"underlay/internal/keylock"
@@ -19,50 +18,47 @@ type subnetCache struct {
 	cidrs map[string]netip.Prefix
 }
 
-// cidrOf returns the CIDR of the subnet that a port's address is on. It makes one API call for each subnet that is not
-// cached. If these credentials cannot read the subnet, it returns a prefix that contains only the address.
-func (s *subnetCache) cidrOf(ctx context.Context, api ExternalAPI, port *Port, ip FixedIP) (netip.Prefix, error) {
-	unlock, err := s.mu.Lock(ctx)
-	if err != nil {
-		return netip.Prefix{}, err
+// load reads the subnets of the ports that are not cached yet, with one API call for each. A subnet that these
+// credentials cannot read is cached as an invalid prefix. The caller must hold mu.
+func (s *subnetCache) load(ctx context.Context, api Cloud, ports []*neutron.Port) error {
+	if s.cidrs == nil {
+		s.cidrs = map[string]netip.Prefix{}
 	}
-	defer unlock()
-	addr, _ := neutron.ParseAddr(ip.Address) // an invalid address overlaps nothing
-	cidr, known := s.cidrs[ip.SubnetID]
-	if !known && api != nil {
-		all, err := api.NetworkCIDRs(ctx, port.NetworkID)
-		if err != nil && !isPermanent(err) {
-			return netip.Prefix{}, fmt.Errorf("read the subnets of network %s: %w", port.NetworkID, err)
-		}
-		for _, text := range all {
-			if prefix, err := neutron.ParsePrefix(text); err == nil && prefix.Contains(addr) {
-				cidr = prefix
+	for _, port := range ports {
+		for _, ip := range port.FixedIPs {
+			if _, known := s.cidrs[ip.SubnetID]; known {
+				continue
+			}
+			all, err := api.NetworkCIDRs(ctx, port.NetworkID)
+			if err != nil && !isPermanent(err) {
+				return fmt.Errorf("read the subnets of network %s: %w", port.NetworkID, err)
+			}
+			addr, _ := neutron.ParseAddr(ip.Address) // no subnet contains an invalid address
+			s.cidrs[ip.SubnetID] = netip.Prefix{}
+			for _, text := range all {
+				if prefix, err := neutron.ParsePrefix(text); err == nil && prefix.Contains(addr) {
+					s.cidrs[ip.SubnetID] = prefix
+				}
 			}
 		}
-		if s.cidrs == nil {
-			s.cidrs = map[string]netip.Prefix{}
-		}
-		s.cidrs[ip.SubnetID] = cidr
 	}
-	if !cidr.IsValid() {
-		return netip.PrefixFrom(addr, addr.BitLen()), nil
-	}
-	return cidr, nil
+	return nil
 }
 
-// findOverlaps adds an error to overlaps for each cluster CIDR that overlaps a subnet of a node's ports. An address
-// pair for such a CIDR would let every node spoof the addresses of the other servers on that subnet.
-func (c *Controller) findOverlaps(ctx context.Context, node string, ownPorts []*Port, overlaps map[netip.Prefix]error) error {
-	api, _ := c.routerAPI.(ExternalAPI)
-	for _, port := range ownPorts {
-		for _, ip := range port.FixedIPs {
-			subnet, err := c.nodeSubnets.cidrOf(ctx, api, port, ip)
-			if err != nil {
-				return err
-			}
-			if at := slices.IndexFunc(c.clusterCIDRs, subnet.Overlaps); at >= 0 && overlaps[c.clusterCIDRs[at]] == nil {
-				overlaps[c.clusterCIDRs[at]] = errors.New(advice.DescribeOverlap(c.clusterCIDRs[at], subnet) + " of node " + node + "; " + advice.NarrowClusterCIDR)
-			}
+// findOverlaps adds an error to overlaps for each cluster CIDR that overlaps a subnet of a node's ports.
+func (c *Controller) findOverlaps(ctx context.Context, node string, ownPorts []*neutron.Port, overlaps map[netip.Prefix]error) error {
+	subnets := &c.nodeSubnets
+	unlock, err := subnets.mu.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := subnets.load(ctx, c.api, ownPorts); err != nil {
+		return err
+	}
+	for cidr, subnet := range OverlappingSubnets(c.clusterCIDRs, ownPorts, func(id string) netip.Prefix { return subnets.cidrs[id] }) {
+		if overlaps[cidr] == nil {
+			overlaps[cidr] = errors.New(advice.DescribeOverlap(cidr, subnet) + " of node " + node + "; " + advice.NarrowClusterCIDR)
 		}
 	}
 	return nil

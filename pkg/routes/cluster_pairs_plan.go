@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/neutron"
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 )
 
@@ -38,15 +39,15 @@ type clusterPairPlan struct {
 // buildDesiredWithoutPodCIDRs replaces buildDesired when allow-cluster-cidr is set. No pod CIDR needs a route or an
 // address pair then. All pod CIDRs are marked as unroutable, so that their existing pairs stay until their nodes are
 // deleted.
-func buildDesiredWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached routerSubnets) Desired {
+func buildDesiredWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *neutron.PortIndex, attached routerSubnets) Desired {
 	d := buildDesired(nil, clusterCIDRs, region, ports, attached)
 	for _, node := range nodes {
 		internal := internalIPs(node)
-		ownPorts := portsOf(node, internal, ports, attached)
+		ownPorts := NodePorts(node, ports, attached.isOnRouter)
 		if len(ownPorts) > 0 {
 			d.nodesWithPorts++
 		}
-		if matchesPorts := d.addAddresses(node, internal, ownPorts); !matchesPorts && !Uninitialized(node) {
+		if matchesPorts := d.addAddresses(node, internal, ownPorts); !matchesPorts && !nodestate.Uninitialized(node) {
 			d.addMismatchedNode(node)
 		}
 		for _, cidr := range node.Spec.PodCIDRs {
@@ -58,25 +59,9 @@ func buildDesiredWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, 
 	return d
 }
 
-// podTrafficPorts returns the ports of a node that carry pod traffic. These are the ports with one of its InternalIP
-// addresses, because network plugins route to those addresses. A server's only port is returned even before the node has
-// addresses, and so are all ports of an initialized node that has no InternalIP.
-func podTrafficPorts(node *v1.Node, ownPorts []*Port) []*Port {
-	if len(ownPorts) < 2 {
-		return ownPorts
-	}
-	internal := internalIPs(node)
-	if len(internal) == 0 && !Uninitialized(node) {
-		return ownPorts
-	}
-	return slices.DeleteFunc(slices.Clone(ownPorts), func(port *Port) bool {
-		return !slices.ContainsFunc(internal, func(addr netip.Addr) bool { return slices.Contains(port.Addresses(), addr.String()) })
-	})
-}
-
 // addNode adds the address pairs that a node needs. ownPorts are the ports of its server.
-func (p *clusterPairPlan) addNode(node *v1.Node, ownPorts []*Port, clusterCIDRs []netip.Prefix, actual *Actual) {
-	for _, port := range podTrafficPorts(node, ownPorts) {
+func (p *clusterPairPlan) addNode(node *v1.Node, ownPorts []*neutron.Port, clusterCIDRs []netip.Prefix, actual *Actual) {
+	for _, port := range PodTrafficPorts(node, ownPorts) {
 		for _, prefix := range clusterCIDRs {
 			pair := clusterPair{node.Name, portPrefix{port.ID, prefix}}
 			p.desired = append(p.desired, pair)
@@ -97,12 +82,12 @@ func (p *clusterPairPlan) classifyEntries(entries map[portPrefix]bool, nodePorts
 		pending[m.portPrefix] = true
 	}
 	for pair := range entries {
-		port := actual.ports.byID[pair.portID]
+		port := actual.ports.Port(pair.portID)
 		exists := actual.enforcesPairs(port) && hasPair(port.AddressPairs, pair.prefix)
 		switch node := nodePorts[pair.portID]; {
 		case exists && node != nil:
 			p.kept = append(p.kept, pair)
-		case pending[pair], node != nil && Uninitialized(node): // the pair may follow, because its ledger entry is written first
+		case pending[pair], node != nil && nodestate.Uninitialized(node): // the pair may follow, because its ledger entry is written first
 		case port != nil && node == nil && !allMatched:
 		case exists:
 			p.unused = append(p.unused, pair)

@@ -3,6 +3,7 @@ package routes
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/backoff"
+	"underlay/internal/neutron"
 	"underlay/internal/rights"
 )
 
@@ -29,9 +31,12 @@ const (
 	routerKey = "router"
 )
 
-// ConfigMapLedger keeps the ledger in the ConfigMap kube-system/underlay-routes,
-// guarded by its resourceVersion. 5,000 dual-stack nodes need about half of the
-// 1 MiB that a ConfigMap may have.
+// ConfigMapLedger records which routes this cluster wrote, across restarts. It is a write-ahead log: a route is recorded
+// before it is added to the router, and its entry is removed after the route and its address pair are gone. So the owner
+// of a route is still known after its node and instance have both disappeared.
+//
+// The ledger is the ConfigMap kube-system/underlay-routes, guarded by its resourceVersion. 5,000 dual-stack nodes need
+// about half of the 1 MiB that a ConfigMap may have.
 //
 // A cluster that still has the RBAC rules of another controller may forbid access to the ConfigMap. ConfigMapLedger
 // then logs the denial once, keeps the entries in memory, and tries the ConfigMap again after forbiddenDelay.
@@ -46,7 +51,7 @@ type ConfigMapLedger struct {
 	routes  string // the value of ledgerKey at the last read or write
 	router  string // the router that carries the routes, "" if unknown
 	denials backoff.Entry
-	memory  MemoryLedger
+	memory  []neutron.Route // the entries while the ConfigMap is forbidden
 }
 
 // forbiddenDelay is how long the API server is not called again after a Forbidden error.
@@ -58,11 +63,11 @@ func NewConfigMapLedger(client kubernetes.Interface) *ConfigMapLedger {
 }
 
 // Load reads all entries. Lines that are not routes are ignored.
-func (l *ConfigMapLedger) Load(ctx context.Context) ([]Route, error) {
+func (l *ConfigMapLedger) Load(ctx context.Context) ([]neutron.Route, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.denials.Wait() > 0 {
-		return l.memory.Load(ctx)
+		return slices.Clone(l.memory), nil
 	}
 	found, err := l.client.Get(ctx, LedgerName, metav1.GetOptions{})
 	switch {
@@ -71,32 +76,35 @@ func (l *ConfigMapLedger) Load(ctx context.Context) ([]Route, error) {
 		return nil, nil
 	case apierrors.IsForbidden(err):
 		l.noteForbidden(ctx, err)
-		return l.memory.Load(ctx)
+		return slices.Clone(l.memory), nil
 	case err != nil:
 		return nil, fmt.Errorf("get ConfigMap %s/%s: %w", LedgerNamespace, LedgerName, err)
 	}
 	l.exists, l.version, l.routes, l.router = true, found.ResourceVersion, found.Data[ledgerKey], found.Data[routerKey]
-	var routes []Route
+	var routes []neutron.Route
 	for line := range strings.Lines(found.Data[ledgerKey]) {
 		destination, hop, ok := strings.Cut(strings.TrimSpace(line), " ")
 		if ok {
-			routes = append(routes, Route{Destination: destination, NextHop: hop})
+			routes = append(routes, neutron.Route{Destination: destination, NextHop: hop})
 		}
 	}
 	return routes, nil
 }
 
-// Save replaces all entries in one write.
-func (l *ConfigMapLedger) Save(ctx context.Context, routes []Route) error {
+// Save replaces all entries in one write. It returns ErrLedgerChanged if another writer has changed the ConfigMap since
+// the last Load or Save.
+func (l *ConfigMapLedger) Save(ctx context.Context, routes []neutron.Route) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.denials.Wait() > 0 {
-		return l.memory.Save(ctx, routes)
+		l.memory = slices.Clone(routes)
+		return nil
 	}
 	err := l.write(ctx, formatLedger(routes), l.router)
 	if apierrors.IsForbidden(err) {
 		l.noteForbidden(ctx, err)
-		return l.memory.Save(ctx, routes)
+		l.memory = slices.Clone(routes)
+		return nil
 	}
 	return err
 }
@@ -179,7 +187,7 @@ func (l *ConfigMapLedger) noteForbidden(ctx context.Context, err error) {
 		"configMap", klog.KRef(LedgerNamespace, LedgerName), "reason", err.Error())
 }
 
-func formatLedger(routes []Route) string {
+func formatLedger(routes []neutron.Route) string {
 	var b strings.Builder
 	for _, r := range routes {
 		b.WriteString(r.Destination + " " + r.NextHop + "\n")

@@ -32,10 +32,7 @@ type conflict struct {
 
 // describe returns a message that explains the conflict and how to resolve it.
 func (c conflict) describe(actual *Actual) string {
-	routerID, remove := actual.Router.ID, "unset"
-	if actual.atomicRoutes {
-		remove = "remove route"
-	}
+	routerID := actual.Router.ID
 	target := fmt.Sprintf("%s (port %s), which is not a node of this cluster", c.foreignRoute.nextHop, c.portID)
 	if c.portID == "" {
 		target = fmt.Sprintf("%s, whose port is not visible to these credentials", c.foreignRoute.nextHop)
@@ -45,8 +42,8 @@ func (c conflict) describe(actual *Actual) string {
 			routerID, c.foreignRoute.prefix, target)
 	}
 	return fmt.Sprintf("router %s already routes %s to %s, and the two routes would conflict; use a cluster CIDR that no other cluster on "+
-		"the router uses, or, if that route is no longer needed, remove it: openstack router %s --route destination=%s,gateway=%s %s",
-		routerID, c.foreignRoute.prefix, target, remove, c.foreignRoute.prefix, c.foreignRoute.nextHop, routerID)
+		"the router uses, or see docs/how-to/troubleshoot-nodes-and-routes.md#foreignnexthop-or-a-stale-route",
+		routerID, c.foreignRoute.prefix, target)
 }
 
 // withholdConflictingRoutes replaces each desired route with a Problem if it is missing and conflicts with a foreign
@@ -88,7 +85,7 @@ func (d *Desired) foreignRouteTable(present map[routeKey]bool, actual *Actual) *
 	maps.DeleteFunc(all, func(key routeKey, _ bool) bool { return actual.Written[key] || d.Addresses[key.nextHop] != "" })
 	var routes []neutron.Route
 	for _, key := range slices.SortedFunc(maps.Keys(all), routeKey.compare) {
-		routes = append(routes, neutron.Route(key.route()))
+		routes = append(routes, key.route())
 		if node := d.PodCIDRs[key.prefix]; node != "" && !d.unidentified[node] && !d.Unroutable[key.prefix] {
 			d.foreignRoutes[key] = present[key]
 		}
@@ -101,7 +98,7 @@ func (d *Desired) foreignRouteTable(present map[routeKey]bool, actual *Actual) *
 func (d *Desired) addConflicts(desired DesiredRoute, competing []neutron.TableRoute, present map[routeKey]bool, actual *Actual) bool {
 	first := len(d.conflicts)
 	for _, route := range competing {
-		key, _ := Route(route.Route).parseKey()
+		key, _ := parseKey(route.Route)
 		d.foreignRoutes[key] = present[key]
 		if portID, used := actual.routeInUse(key, present[key]); used {
 			d.conflicts = append(d.conflicts, conflict{nodeCIDR{desired.Node, desired.CIDR}, key, portID, !present[key]})
@@ -142,7 +139,7 @@ type pastConflict struct {
 
 // withoutExpired returns a copy of the history that omits each route that has been missing from the router for at least
 // conflictGrace.
-func (h conflictHistory) withoutExpired(router Router) conflictHistory {
+func (h conflictHistory) withoutExpired(router neutron.Router) conflictHistory {
 	if len(h) == 0 {
 		return nil
 	}

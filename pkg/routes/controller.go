@@ -17,6 +17,7 @@ import (
 	"underlay/internal/keylock"
 	"underlay/internal/neutron"
 	"underlay/internal/telemetry"
+	"underlay/pkg/config"
 )
 
 // Options are the settings of a Controller.
@@ -29,7 +30,7 @@ type Options struct {
 	// node's pod CIDRs. It requires AddressPairsOnly.
 	AllowClusterCIDRs bool
 	// ClusterCIDRs are the ranges of --cluster-cidr. A pod CIDR outside them is routed only if another pod CIDR of the
-	// same size and in the same address block (podcidr.Pool) already has a working route.
+	// same size and in the same address block (neutron.PodCIDRPool) already has a working route.
 	ClusterCIDRs []netip.Prefix
 	// Region is the option region in the [Global] section of cloud.conf. Nodes whose provider ID names another region are
 	// left alone.
@@ -42,12 +43,22 @@ type Options struct {
 	ClusterID func(context.Context) (string, error)
 }
 
+// OptionsFor returns the options that follow from cloud.conf and --cluster-cidr. They are enough for Preview.
+func OptionsFor(cfg *config.Config, clusterCIDRs []netip.Prefix) Options {
+	return Options{
+		RouterID:          cfg.Route.RouterID,
+		AddressPairsOnly:  cfg.Route.AddressPairsOnly,
+		AllowClusterCIDRs: cfg.Route.AllowClusterCIDR,
+		ClusterCIDRs:      clusterCIDRs,
+		Region:            cfg.Global.Region,
+	}
+}
+
 // Controller keeps one route per pod CIDR on the router and the address pairs that let the nodes' ports carry pod
 // traffic. It is the cloudprovider.Routes of the framework's route controller, which calls ListRoutes every ten seconds
 // and then CreateRoute and DeleteRoute from up to 200 goroutines.
 type Controller struct {
-	routerAPI          RouterAPI
-	portAPI            PortAPI
+	api                Cloud
 	configuredRouterID string
 	pairsOnly          bool
 	region             string
@@ -92,14 +103,13 @@ var _ cloudprovider.Routes = (*Controller)(nil)
 
 // New returns a Controller. It makes no API call, because the cloud may be down at startup. nodes must list all nodes
 // from an informer's cache; the Controller does not modify them. events is nil for a Controller that only plans.
-func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Recorder, o Options) *Controller {
+func New(api Cloud, nodes func() []*v1.Node, ledger *ConfigMapLedger, events telemetry.Recorder, o Options) *Controller {
 	clusterCIDRs := make([]netip.Prefix, len(o.ClusterCIDRs))
 	for i, prefix := range o.ClusterCIDRs {
 		clusterCIDRs[i] = neutron.CanonicalPrefix(prefix)
 	}
 	c := &Controller{
-		routerAPI:          api,
-		portAPI:            api,
+		api:                api,
 		configuredRouterID: o.RouterID,
 		pairsOnly:          o.AddressPairsOnly,
 		region:             o.Region,
@@ -131,8 +141,8 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 			signal(c.tagDue)
 		},
 	})
-	if tags, ok := api.(tagAPI); ok && o.ClusterID != nil && !o.AddressPairsOnly {
-		c.tagger = &routerTagger{api: tags, routerWriter: c.routerWriter, clusterID: o.ClusterID}
+	if o.ClusterID != nil && !o.AddressPairsOnly {
+		c.tagger = &routerTagger{api: api, routerWriter: c.routerWriter, clusterID: o.ClusterID}
 	}
 	return c
 }
@@ -162,6 +172,7 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 	if obs == nil {
 		return nil, nil
 	}
+	c.warnIfRouterDisabled(obs)
 	c.warnAboutForeignRoutes(obs)
 	c.warnAboutRoutesInDoubt(obs)
 	c.storeRouterInLedger(ctx, obs)
@@ -200,10 +211,13 @@ func (c *Controller) CreateRoute(ctx context.Context, _, _ string, route *cloudp
 	if errors.Is(err, errForeignNode) {
 		return nil
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = c.createRoute(ctx, obs, desired)
 	}
-	return c.createRoute(ctx, obs, desired)
+	if err != nil {
+		CreateFailed.Count()
+	}
+	return err
 }
 
 // DeleteRoute removes a leftover route from the router, and removes the route's address pair if the port still exists.

@@ -189,11 +189,11 @@ func TestPlan_DryRun(t *testing.T) {
 		w.settle(time.Minute)
 		w.cloud.SetRoutes(w.cloud.RouterID, nil)
 		w.cloud.ResetCalls()
-		steps, _, err := p.controller.Plan(t.Context())
+		preview, err := p.controller.Preview(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(steps) != 1 || !strings.HasPrefix(steps[0].String(), "add 2 routes to router "+w.cloud.RouterID) {
+		if steps := preview.Steps; len(steps) != 1 || !strings.HasPrefix(steps[0].String(), "add 2 routes to router "+w.cloud.RouterID) {
 			t.Errorf("got plan %v, want one step that adds two routes", steps)
 		}
 		atMost(t, "writes", w.cloud.Count("PUT *"), 0)

@@ -30,8 +30,7 @@ type serverCheck struct {
 // not ready, has no port in Neutron, and has a server that Nova confirms as deleted. The function makes no API call
 // unless the router has refused a route. The caller must hold observeMu.
 func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) map[string]bool {
-	api, ok := c.routerAPI.(LookupAPI)
-	if !ok || !c.routerWriter.limit.isReached() {
+	if !c.routerWriter.limit.isReached() {
 		c.serverChecks = nil
 		return nil
 	}
@@ -46,7 +45,7 @@ func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) m
 		key := nodeFingerprint(node)
 		answer := c.serverChecks[key]
 		if time.Since(answer.at) >= serverCheckTTL && ctx.Err() == nil {
-			answer = serverCheck{serverDeleted(ctx, api, node), time.Now()}
+			answer = serverCheck{serverDeleted(ctx, c.api, node), time.Now()}
 		}
 		answers[key], deleted[name] = answer, answer.deleted
 	}
@@ -56,7 +55,7 @@ func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) m
 
 // serverDeleted reports whether Nova confirms the deletion of every server that the node may run on. It returns false
 // after an error.
-func serverDeleted(ctx context.Context, api LookupAPI, node *v1.Node) bool {
+func serverDeleted(ctx context.Context, api Cloud, node *v1.Node) bool {
 	identity := nodeidentity.Of(node)
 	ids := []string{identity.FromProviderID}
 	if !slices.Contains(identity.FromSystemUUID, identity.FromProviderID) {

@@ -10,9 +10,10 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
-	"underlay/internal/podcidr"
+	"underlay/internal/nodestate"
 )
 
 // DesiredRoute is one pod CIDR of one node and its next hop.
@@ -69,7 +70,7 @@ type Desired struct {
 	// warnings describe the pod CIDRs that are routed despite a problem. pools are the address blocks in which this
 	// cluster already has pod routes. keepWorkingRoutes sets both.
 	warnings []Warning
-	pools    map[podcidr.Pool]bool
+	pools    map[neutron.PodCIDRPool]bool
 	// conflicts are the routes of other owners that block a pod CIDR. foreignRoutes are the routes of other owners that
 	// overlap a node's pod CIDR, and whose next hops must therefore be looked up. A value of true means that the router
 	// still has the route. withholdConflictingRoutes sets both fields.
@@ -91,7 +92,7 @@ type Desired struct {
 
 // buildDesired computes the desired state from the nodes, the existing ports and the subnets of the router. It is pure,
 // and the order of the nodes does not matter.
-func buildDesired(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached routerSubnets) Desired {
+func buildDesired(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *neutron.PortIndex, attached routerSubnets) Desired {
 	desired := Desired{
 		ClusterCIDRs:    clusterCIDRs,
 		Addresses:       make(map[netip.Addr]string, len(nodes)),
@@ -122,10 +123,10 @@ func (d *Desired) sortByNode() {
 	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Node, b.Node) })
 }
 
-func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attached routerSubnets) {
+func (d *Desired) addNode(node *v1.Node, region string, ports *neutron.PortIndex, attached routerSubnets) {
 	internal := internalIPs(node)
-	ownPorts := portsOf(node, internal, ports, attached)
-	early := len(ownPorts) == 0 && Uninitialized(node)
+	ownPorts := NodePorts(node, ports, attached.isOnRouter)
+	early := len(ownPorts) == 0 && nodestate.Uninitialized(node)
 	switch {
 	case len(ownPorts) > 0:
 		d.nodesWithPorts++
@@ -158,9 +159,9 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 
 // hasUnlistedServer reports whether the node's system UUID names a server that has no port in the port list. The kubelet
 // may have moved to a server that was created after the list was read.
-func hasUnlistedServer(node *v1.Node, ports *portIndex) bool {
+func hasUnlistedServer(node *v1.Node, ports *neutron.PortIndex) bool {
 	ids := nodeidentity.Of(node).FromSystemUUID
-	return len(ids) > 0 && !slices.ContainsFunc(ids, func(id string) bool { return len(ports.byDevice[id]) > 0 })
+	return len(ids) > 0 && !slices.ContainsFunc(ids, ports.HasDevice)
 }
 
 func (d *Desired) addMismatchedNode(node *v1.Node) {
@@ -182,7 +183,7 @@ func (d *Desired) addForeignNode(node *v1.Node) {
 
 // addAddresses records the node's addresses. It reports whether the node matches the port list, which means that it has
 // ports and that they hold all its InternalIP addresses.
-func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, ownPorts []*Port) bool {
+func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, ownPorts []*neutron.Port) bool {
 	held := map[netip.Addr]bool{}
 	for _, port := range ownPorts {
 		for _, fixed := range port.FixedIPs {
@@ -205,15 +206,15 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, ownPorts []
 // desiredRoute returns the desired route for one pod CIDR, or the reason why there is none. It also records all
 // possible routes for the CIDR in d.candidates. It checks for errOutsideClusterCIDR last, so a caller that gets this
 // error knows that nothing else prevents the route.
-func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr, ownPorts []*Port, ports *portIndex, attached routerSubnets) (DesiredRoute, error) {
+func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr, ownPorts []*neutron.Port, ports *neutron.PortIndex, attached routerSubnets) (DesiredRoute, error) {
 	prefix, err := neutron.ParsePrefix(cidr)
 	if err != nil {
 		return DesiredRoute{}, err
 	}
 	route := DesiredRoute{Node: node.Name, CIDR: cidr, Prefix: prefix}
-	writable := routesToPorts(route, internal, ownPorts, attached.includesSubnet)
+	writable := routesToPorts(route, node, ownPorts, attached.includesSubnet)
 	writable = slices.DeleteFunc(writable, func(r DesiredRoute) bool { return attached.routerAddresses[r.NextHop] })
-	candidates := slices.Concat(writable, routesToPorts(route, internal, ownPorts, attached.external.hasGatewayOn))
+	candidates := slices.Concat(writable, routesToPorts(route, node, ownPorts, attached.external.hasGatewayOn))
 	if len(ownPorts) == 0 && isNetworkAvailable(node) {
 		candidates = routesToUnlistedAddresses(route, internal, ports)
 	}
@@ -228,7 +229,7 @@ func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr
 		return DesiredRoute{}, err
 	}
 	switch {
-	case len(ownPorts) == 0 && Uninitialized(node):
+	case len(ownPorts) == 0 && nodestate.Uninitialized(node):
 		return DesiredRoute{}, errors.New("the node is not initialized yet")
 	case len(writable) == 0:
 		d.Unroutable[prefix] = true
@@ -241,58 +242,40 @@ func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr
 
 // checkNoAddressesInUse returns an error if the prefix contains addresses that the router reaches directly, which a route
 // for the prefix would make unreachable.
-func checkNoAddressesInUse(prefix netip.Prefix, ports *portIndex, attached routerSubnets) error {
-	const registerAgain = "register the node again so that it gets another pod CIDR (docs/how-to/routes-do-not-work.md#register-a-node-again)"
+func checkNoAddressesInUse(prefix netip.Prefix, ports *neutron.PortIndex, attached routerSubnets) error {
+	const otherPodCIDR = "give the node another pod CIDR (docs/how-to/troubleshoot-nodes-and-routes.md#register-a-node-again)"
 	if external, found := attached.external.overlap(prefix); found {
 		return fmt.Errorf("it overlaps %s of the router's external network, which a route would make "+
-			"unreachable; use a cluster CIDR outside that network, or %s", external, registerAgain)
+			"unreachable; use a cluster CIDR outside that network, or %s", external, otherPodCIDR)
 	}
 	if what := attached.findSubnetOrPortIn(prefix, ports); what != "" {
 		return fmt.Errorf("%s of the router's network has addresses in it, which a route would make unreachable; "+
-			"remove it, or %s", what, registerAgain)
+			"use a cluster CIDR without these addresses, or %s", what, otherPodCIDR)
 	}
 	return nil
 }
 
-func noNextHopError(prefix netip.Prefix, ownPorts []*Port, attached routerSubnets) error {
+func noNextHopError(prefix netip.Prefix, ownPorts []*neutron.Port, attached routerSubnets) error {
 	if attached.subnets == nil {
 		return fmt.Errorf("no %s address to route it to: %s", familyName(prefix.Addr()), describePorts(ownPorts))
 	}
 	return fmt.Errorf("no %s next hop: %s; the router is attached to %s", familyName(prefix.Addr()), describePorts(ownPorts), attached)
 }
 
-// routesToPorts returns a copy of the route for each possible next hop. An address of the ports is a possible next hop
-// if it has the route's IP family and onSubnet accepts its subnet. The node's InternalIPs come first, in the order of
-// status.addresses, and the other addresses follow in ascending order.
-func routesToPorts(route DesiredRoute, internal []netip.Addr, ownPorts []*Port, onSubnet func(id string) bool) []DesiredRoute {
-	var all []DesiredRoute
-	for _, port := range ownPorts {
-		for _, fixed := range port.FixedIPs {
-			addr, err := neutron.ParseAddr(fixed.Address)
-			if err == nil && addr.Is4() == route.Prefix.Addr().Is4() && onSubnet(fixed.SubnetID) {
-				route.NextHop, route.PortID = addr, port.ID
-				all = append(all, route)
-			}
-		}
-	}
-	place := func(r DesiredRoute) int {
-		if at := slices.Index(internal, r.NextHop); at >= 0 {
-			return at
-		}
-		return len(internal)
-	}
-	slices.SortFunc(all, func(a, b DesiredRoute) int {
-		return cmp.Or(cmp.Compare(place(a), place(b)), a.NextHop.Compare(b.NextHop), cmp.Compare(a.PortID, b.PortID))
+// routesToPorts returns a copy of the route for each of the NextHops.
+func routesToPorts(route DesiredRoute, node *v1.Node, ownPorts []*neutron.Port, onSubnet func(id string) bool) []DesiredRoute {
+	return lists.Map(NextHops(node, route.Prefix, ownPorts, onSubnet), func(hop NextHop) DesiredRoute {
+		route.NextHop, route.PortID = hop.Address, hop.Port.ID
+		return route
 	})
-	return all
 }
 
 // routesToUnlistedAddresses returns a copy of the route for each InternalIP that no visible port has, with that address
 // as the next hop. It skips addresses of the other IP family.
-func routesToUnlistedAddresses(route DesiredRoute, internal []netip.Addr, ports *portIndex) []DesiredRoute {
+func routesToUnlistedAddresses(route DesiredRoute, internal []netip.Addr, ports *neutron.PortIndex) []DesiredRoute {
 	var all []DesiredRoute
 	for _, addr := range internal {
-		if addr.Is4() == route.Prefix.Addr().Is4() && len(ports.byAddress[addr]) == 0 {
+		if addr.Is4() == route.Prefix.Addr().Is4() && len(ports.ByAddress()[addr]) == 0 {
 			route.NextHop = addr
 			all = append(all, route)
 		}
@@ -300,38 +283,8 @@ func routesToUnlistedAddresses(route DesiredRoute, internal []netip.Addr, ports 
 	return all
 }
 
-// portsOf returns the ports of the node's server. If neither the provider ID nor the system UUID identifies the server,
-// it returns the ports that have an InternalIP of the node on a subnet of the router.
-func portsOf(node *v1.Node, internal []netip.Addr, ports *portIndex, attached routerSubnets) []*Port {
-	if id := nodeidentity.Of(node).Server(func(id string) bool { return len(ports.byDevice[id]) > 0 }); id != "" {
-		return ports.byDevice[id]
-	}
-	var found []*Port
-	for _, addr := range internal {
-		for _, port := range ports.byAddress[addr] {
-			if attached.portHasAddress(port, addr) && !slices.Contains(found, port) {
-				found = append(found, port)
-			}
-		}
-	}
-	return found
-}
-
-func internalIPs(node *v1.Node) []netip.Addr {
-	var addrs []netip.Addr
-	for _, a := range node.Status.Addresses {
-		if a.Type != v1.NodeInternalIP {
-			continue
-		}
-		if addr, err := neutron.ParseAddr(a.Address); err == nil && !slices.Contains(addrs, addr) {
-			addrs = append(addrs, addr)
-		}
-	}
-	return addrs
-}
-
 // describePorts lists the ports' addresses for the error message of a node that has no next hop.
-func describePorts(ports []*Port) string {
+func describePorts(ports []*neutron.Port) string {
 	var addrs []string
 	for _, port := range ports {
 		for _, fixed := range port.FixedIPs {

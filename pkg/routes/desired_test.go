@@ -12,25 +12,25 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/neutron"
-	"underlay/internal/nodeidentity/identitytest"
+	"underlay/internal/testing/identitytest"
 )
 
 // lookup is one node and what the network has, and which next hop follows.
 type lookup struct {
 	name  string
 	node  func(n *v1.Node)
-	ports []Port
+	ports []neutron.Port
 	want  string   // next hops in the order of the pod CIDRs, with their ports
 	says  []string // of the error, when a next hop is missing
 }
 
 const serverUUID = "6ce06bce-a359-4ec1-a0d0-1636d0721afb"
 
-func portWith(id, device string, fixed ...string) Port {
-	p := Port{ID: id, DeviceID: device, PortSecurity: true}
+func portWith(id, device string, fixed ...string) neutron.Port {
+	p := neutron.Port{ID: id, DeviceID: device, PortSecurity: true}
 	for _, text := range fixed {
 		subnet, address, _ := strings.Cut(text, "=")
-		p.FixedIPs = append(p.FixedIPs, FixedIP{SubnetID: subnet, Address: address})
+		p.FixedIPs = append(p.FixedIPs, neutron.FixedIP{SubnetID: subnet, Address: address})
 	}
 	return p
 }
@@ -46,13 +46,13 @@ func internal(addresses ...string) []v1.NodeAddress {
 var lookups = []lookup{
 	{
 		name:  "by the server of the provider ID",
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5"), portWith("q", "other", "s4=10.0.0.4")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5"), portWith("q", "other", "s4=10.0.0.4")},
 		want:  "10.0.0.5@p",
 	},
 	{
 		name:  "by the server of a regional provider ID, whatever its case",
 		node:  func(n *v1.Node) { n.Spec.ProviderID = "openstack://RegionOne/" + strings.ToUpper(serverUUID) },
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5")},
 		want:  "10.0.0.5@p",
 	},
 	{
@@ -60,7 +60,7 @@ var lookups = []lookup{
 		node: func(n *v1.Node) {
 			n.Spec.ProviderID, n.Status.NodeInfo.SystemUUID = "", strings.ToUpper(serverUUID)
 		},
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5")},
 		want:  "10.0.0.5@p",
 	},
 	{
@@ -68,13 +68,13 @@ var lookups = []lookup{
 		node: func(n *v1.Node) {
 			n.Spec.ProviderID, n.Status.NodeInfo.SystemUUID = "openstack:///0b9e1c5e-27f5-4c0e-9d1c-5f0f1f6f2a11", serverUUID
 		},
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5")},
 		want:  "10.0.0.5@p",
 	},
 	{
 		name: "by the system UUID, while the provider ID's server is kept for a while",
 		node: func(n *v1.Node) { n.Status.NodeInfo.SystemUUID = "0b9e1c5e-27f5-4c0e-9d1c-5f0f1f6f2a11" },
-		ports: []Port{
+		ports: []neutron.Port{
 			portWith("old", serverUUID, "s4=10.0.0.4"), portWith("p", "0b9e1c5e-27f5-4c0e-9d1c-5f0f1f6f2a11", "s4=10.0.0.5"),
 		},
 		want: "10.0.0.5@p",
@@ -82,7 +82,7 @@ var lookups = []lookup{
 	{
 		name:  "by a provider ID without a scheme",
 		node:  func(n *v1.Node) { n.Spec.ProviderID = "/" + serverUUID },
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5")},
 		want:  "10.0.0.5@p",
 	},
 	{
@@ -90,36 +90,36 @@ var lookups = []lookup{
 		node: func(n *v1.Node) {
 			n.Spec.ProviderID, n.Status.Addresses = "metal://rack/7", internal("10.0.0.5")
 		},
-		ports: []Port{portWith("elsewhere", "x", "s9=10.0.0.5"), portWith("p", "y", "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("elsewhere", "x", "s9=10.0.0.5"), portWith("p", "y", "s4=10.0.0.5")},
 		want:  "10.0.0.5@p",
 	},
 	{
 		name:  "never by address when the provider ID names a server",
 		node:  func(n *v1.Node) { n.Status.Addresses = internal("10.0.0.5") },
-		ports: []Port{portWith("taken over", "another server", "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("taken over", "another server", "s4=10.0.0.5")},
 		says:  []string{"node n", "IPv4", "no Neutron port of the node is visible", "10.0.0.0/24 (s4)"},
 	},
 	{
 		name:  "the first InternalIP in the order of status.addresses",
 		node:  func(n *v1.Node) { n.Status.Addresses = internal("172.16.0.1", "10.0.0.9", "10.0.0.5") },
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5"), portWith("q", serverUUID, "s4=10.0.0.9", "s4=10.0.0.2")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5"), portWith("q", serverUUID, "s4=10.0.0.9", "s4=10.0.0.2")},
 		want:  "10.0.0.9@q",
 	},
 	{
 		name:  "the lowest address when no InternalIP is one of them",
 		node:  func(n *v1.Node) { n.Status.Addresses = internal("172.16.0.1") },
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.20"), portWith("q", serverUUID, "s4=10.0.0.9")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.20"), portWith("q", serverUUID, "s4=10.0.0.9")},
 		want:  "10.0.0.9@q",
 	},
 	{
 		name:  "only from subnets of the router",
-		ports: []Port{portWith("mgmt", serverUUID, "s9=10.0.0.1"), portWith("p", serverUUID, "s4=10.0.0.20")},
+		ports: []neutron.Port{portWith("mgmt", serverUUID, "s9=10.0.0.1"), portWith("p", serverUUID, "s4=10.0.0.20")},
 		want:  "10.0.0.20@p",
 	},
 	{
 		name:  "by family, which may be on different ports",
 		node:  func(n *v1.Node) { n.Spec.PodCIDRs = []string{"fd00:244:0:1::/64", "10.244.1.0/24"} },
-		ports: []Port{portWith("p4", serverUUID, "s4=10.0.0.20"), portWith("p6", serverUUID, "s6=fd00:10::20")},
+		ports: []neutron.Port{portWith("p4", serverUUID, "s4=10.0.0.20"), portWith("p6", serverUUID, "s6=fd00:10::20")},
 		want:  "fd00:10::20@p6 10.0.0.20@p4",
 	},
 	{
@@ -127,29 +127,29 @@ var lookups = []lookup{
 		node: func(n *v1.Node) {
 			n.Spec.PodCIDRs, n.Status.Addresses = []string{"::ffff:10.244.1.0/120"}, internal("::ffff:10.0.0.9")
 		},
-		ports: []Port{portWith("p", serverUUID, "s4=::ffff:10.0.0.9", "s4=10.0.0.3")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=::ffff:10.0.0.9", "s4=10.0.0.3")},
 		want:  "10.0.0.9@p",
 	},
 	{
 		name:  "never the router's own address",
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.1")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.1")},
 		says:  []string{"no IPv4 next hop", "10.0.0.1 (subnet s4)"},
 	},
 	{
 		name:  "the address is on a subnet that the router does not have",
-		ports: []Port{portWith("p", serverUUID, "s9=192.168.0.7")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s9=192.168.0.7")},
 		says:  []string{"192.168.0.7 (subnet s9)", "the router is attached to 10.0.0.0/24 (s4), fd00:10::/64 (s6)"},
 	},
 	{
 		name:  "the pod CIDR is outside the cluster CIDRs",
 		node:  func(n *v1.Node) { n.Spec.PodCIDRs = []string{"10.9.0.0/24"} },
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5")},
 		says:  []string{"10.9.0.0/24", "outside the cluster CIDRs", "--cluster-cidr"},
 	},
 	{
 		name:  "the pod CIDR is no CIDR",
 		node:  func(n *v1.Node) { n.Spec.PodCIDRs = []string{"10.244.1.0"} },
-		ports: []Port{portWith("p", serverUUID, "s4=10.0.0.5")},
+		ports: []neutron.Port{portWith("p", serverUUID, "s4=10.0.0.5")},
 		says:  []string{"node n", "10.244.1.0"},
 	},
 }
@@ -168,7 +168,7 @@ func TestNextHop(t *testing.T) {
 			if l.node != nil {
 				l.node(node)
 			}
-			desired := buildDesired([]*v1.Node{node}, newModel().cluster, "", indexPorts(l.ports), attached)
+			desired := buildDesired([]*v1.Node{node}, newModel().cluster, "", neutron.IndexPorts(l.ports), attached)
 			var hops []string
 			for _, route := range desired.Wants {
 				hops = append(hops, route.NextHop.String()+"@"+route.PortID)
@@ -190,16 +190,16 @@ func TestNextHop(t *testing.T) {
 
 // Nodes and load balancers find the same servers for the same Nodes.
 func TestWhichServer(t *testing.T) {
-	var all []Port
+	var all []neutron.Port
 	want := map[string]string{}
 	for _, s := range identitytest.Servers {
 		all = append(all, portWith(s.Port, s.ID, "s4="+s.Address))
 		want[s.ID] = s.Port
 	}
-	ports, attached := indexPorts(all), newRouterSubnets([]Interface{{SubnetID: "s4", CIDR: identitytest.Subnet, Address: "10.0.0.1"}})
+	ports, attached := neutron.IndexPorts(all), newRouterSubnets([]Interface{{SubnetID: "s4", CIDR: identitytest.Subnet, Address: "10.0.0.1"}})
 	for _, c := range identitytest.Cases {
 		got := ""
-		for _, port := range portsOf(c.Node, internalIPs(c.Node), ports, attached) {
+		for _, port := range NodePorts(c.Node, ports, attached.isOnRouter) {
 			got += port.ID
 		}
 		if got != want[c.Want] {
@@ -225,7 +225,7 @@ func TestSpec_OlderNodeWins(t *testing.T) {
 		t.Errorf("got problems %v, want one that names the older node", desired.Problems)
 	}
 	m.reconcile()
-	if diff := cmp.Diff([]Route{{"10.244.1.0/24", "10.0.0.11"}}, m.router.Routes); diff != "" {
+	if diff := cmp.Diff([]neutron.Route{{Destination: "10.244.1.0/24", NextHop: "10.0.0.11"}}, m.router.Routes); diff != "" {
 		t.Errorf("routes (-want +got):\n%s", diff)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/keylock"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 )
 
@@ -86,14 +87,14 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 	if len(s.nodes) == 0 {
 		return "", nil
 	}
-	subnets := subnetsOf(s.nodes, s.ports)
+	subnets := NodeSubnets(s.nodes, s.ports)
 	// List the ports again, because the cached port list may be older than the nodes.
 	if len(subnets) == 0 {
 		var err error
 		if s.ports, err = c.listPorts(ctx, freshCacheTTL); err != nil {
 			return "", err
 		}
-		subnets = subnetsOf(s.nodes, s.ports)
+		subnets = NodeSubnets(s.nodes, s.ports)
 	}
 	if len(subnets) == 0 {
 		if !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return hasServerProviderID(node, c.region) }) {
@@ -105,13 +106,13 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 		return "", fmt.Errorf("find the router of %s: none of their Neutron ports is visible to these credentials; use credentials "+
 			"of the nodes' project: %w", step.Count(len(s.nodes), "node"), cloud.ErrNotFound)
 	}
-	ids, err := c.routerAPI.RoutersOn(ctx, subnets)
+	ids, err := c.api.RoutersOn(ctx, subnets)
 	if err != nil {
 		return "", fmt.Errorf("find the router of the nodes' subnets: %w", err)
 	}
 	switch len(ids) {
 	case 0:
-		if cause := DescribeForeignRouter(ctx, c.routerAPI, "", subnets); cause != "" {
+		if cause := DescribeForeignRouter(ctx, c.api, "", subnets); cause != "" {
 			return "", fmt.Errorf("find the router: %s: %w", cause, cloud.ErrNotFound)
 		}
 		return "", fmt.Errorf("find the router: no router has an interface on the nodes' subnets %s; attach one, or set [Route] router-id=…: %w",
@@ -136,7 +137,7 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 	nodes := buildDesired(s.nodes, c.clusterCIDRs, s.region, s.ports, routerSubnets{})
 	best, most := "", 0
 	for _, id := range ids {
-		router, err := c.routerAPI.Router(ctx, id)
+		router, err := c.api.Router(ctx, id)
 		if errors.Is(err, cloud.ErrNotFound) || cloud.Forbidden(err) {
 			continue // the router belongs to another project
 		}
@@ -155,7 +156,7 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 
 // countRoutesToNodes counts the router's routes whose destination is a node's pod CIDR and whose next hop is an address
 // of that node.
-func (d *Desired) countRoutesToNodes(router Router) int {
+func (d *Desired) countRoutesToNodes(router neutron.Router) int {
 	count := 0
 	for key := range routeKeysOf(router) {
 		if node := d.PodCIDRs[key.prefix]; node != "" && node == d.Addresses[key.nextHop] {
@@ -174,7 +175,7 @@ func (c *Controller) checkConfiguredRouter(ctx context.Context, s *snapshot) err
 	if s.routerReachesNodes() || !slices.ContainsFunc(s.nodes, isNetworkAvailable) {
 		return nil
 	}
-	ids, err := c.routerAPI.RoutersOn(ctx, subnetsOf(s.nodes, s.ports))
+	ids, err := c.api.RoutersOn(ctx, NodeSubnets(s.nodes, s.ports))
 	if err != nil {
 		return fmt.Errorf("find the router of the nodes' subnets: %w", err)
 	}
@@ -184,18 +185,4 @@ func (c *Controller) checkConfiguredRouter(ctx context.Context, s *snapshot) err
 	}
 	return fmt.Errorf("router %s is not attached to any of the nodes' subnets, and their routes are on another router; set [Route] router-id=%s: %w",
 		c.configuredRouterID, inUse, cloud.ErrInvalid)
-}
-
-// subnetsOf returns the subnets of the nodes' ports, sorted.
-func subnetsOf(nodes []*v1.Node, ports *portIndex) []string {
-	var subnets []string
-	for _, node := range nodes {
-		for _, port := range portsOf(node, internalIPs(node), ports, routerSubnets{}) {
-			for _, fixed := range port.FixedIPs {
-				subnets = append(subnets, fixed.SubnetID)
-			}
-		}
-	}
-	slices.Sort(subnets)
-	return slices.Compact(subnets)
 }

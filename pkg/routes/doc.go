@@ -33,7 +33,7 @@
 // # Modes without a router
 //
 // With address-pairs-only, the network plugin routes between the nodes, and the controller writes only address pairs.
-// With allow-cluster-cidr in addition, each node's port allows the whole cluster CIDR instead of the node's pod CIDRs.
+// With allow-cluster-cidr (the key, or the flag that implies both keys), each node's port allows the whole cluster CIDR instead of the node's pod CIDRs.
 //
 // # Terms
 //
@@ -75,5 +75,5 @@
 //	preview.go             plans without writes, for the CLI; plan.go and steps.go build their steps
 //	events.go, metrics.go  Kubernetes events and metrics
 //
-// docs/how-to/share-a-router.md#route-management describes the behavior.
+// docs/how-to/route-pod-traffic.md#route-management describes the behavior.
 package routes

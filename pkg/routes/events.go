@@ -12,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/telemetry"
 )
@@ -24,41 +25,53 @@ var (
 		Advice:  "None. Set router-id in cloud.conf to pin the router.",
 	}
 	eventRouterChanged = telemetry.Event{
-		Reason: "RouterChanged", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
+		Reason: "RouterChanged", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired, Harm: telemetry.NoLoss,
 		Meaning: "Pod routes now use a different router. The old routes are kept, because subnets may still use that router. The event is recorded on the first Node in alphabetical order.",
-		Advice:  "Once the old router is unused, [remove its pod routes](../how-to/share-a-router.md#add-or-remove-static-routes).",
+		Advice:  "Once the old router is unused, [remove its pod routes](../how-to/route-pod-traffic.md#add-or-remove-static-routes).",
+	}
+	eventRouterDisabled = telemetry.Event{
+		Reason: "RouterDisabled", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed, Harm: telemetry.TrafficLoss,
+		Meaning: "The router that has the pod routes is disabled, so it forwards no traffic. The event is recorded on the first Node in alphabetical order.",
+		Advice:  "Find out why it was disabled, and [enable it](../how-to/troubleshoot-nodes-and-routes.md#failedtocreateroute-or-noroutecreated). Underlay does not do that.",
 	}
 	eventRoutesBlocked = telemetry.Event{
-		Reason: "RoutesBlocked", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.NetworkAvailable,
+		Reason: "RoutesBlocked", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.NetworkAvailable, Harm: telemetry.TrafficLoss,
 		Meaning: "No routes can be added because the router is missing, ambiguous or inaccessible. The event is recorded on each waiting Node or, if there is none, on the first Node in alphabetical order.",
 		Advice:  "Follow the message. Existing routes are not affected.",
 	}
 	eventRouteLimit = telemetry.Event{
-		Reason: "RouteLimitReached", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
+		Reason: "RouteLimitReached", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed, Harm: telemetry.PossibleLoss,
 		Meaning: "The node's route cannot be added because the router is full.",
-		Advice:  "[Raise the route limit](../how-to/raise-the-route-limit.md) or use on-link routes.",
+		Advice:  "[Raise the route limit](../how-to/run-a-large-cluster.md) or use on-link routes.",
 	}
 	eventPairLimit = telemetry.Event{
-		Reason: "AddressPairLimitReached", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
+		Reason: "AddressPairLimitReached", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed, Harm: telemetry.TrafficLoss,
 		Meaning: "The node's port has reached Neutron's limit for allowed address pairs, 10 by default, so it drops pod traffic.",
 		Advice:  "Remove unused pairs from the port, allow one range that covers the cluster CIDR, raise max_allowed_address_pair in neutron.conf, or turn port security off on the port.",
 	}
 	eventRouteInDoubt = telemetry.Event{
-		Reason: "RouteInDoubt", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
+		Reason: "RouteInDoubt", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired, Harm: telemetry.NoLoss,
 		Meaning: "The node keeps its route, although its pod CIDR is outside --cluster-cidr or overlaps a subnet or another Node's CIDR, or its port is not visible.",
 		Advice:  "In the first case, use the same --cluster-cidr as kube-controller-manager. In the others, fix the cause, because a lost route would not be restored.",
 	}
 	eventForeignNextHop = telemetry.Event{
-		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
+		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed, Harm: telemetry.TrafficLoss,
 		Meaning: "The router sends addresses of the node's pod CIDR to a port outside the cluster. If that port accepts them, a node without a route gets none and stays unavailable. A node with a route loses part of its pod traffic.",
-		Advice:  "[Use a different cluster CIDR, or remove that route](../how-to/share-a-router.md#overlapping-pod-cidrs) if it is unused.",
+		Advice:  "[Use a different cluster CIDR, or remove that route](../how-to/route-pod-traffic.md#overlapping-pod-cidrs) if it is unused.",
 	}
 )
 
-// Events are all events of this package.
+// CreateFailed is the event that the route controller of Kubernetes records for an error of CreateRoute.
+var CreateFailed = telemetry.Event{
+	Reason: "FailedToCreateRoute", Type: v1.EventTypeWarning, Object: "Node", Harm: telemetry.PossibleLoss,
+	Meaning: "The node's route or address pair could not be added. Underlay retries, and Kubernetes records the event for each attempt.",
+	Advice:  "See [Troubleshooting routes](../how-to/troubleshoot-nodes-and-routes.md#failedtocreateroute-or-noroutecreated).",
+}
+
+// Events are all events that this package records.
 var Events = []telemetry.Event{
-	eventRouterFound, eventRouterChanged, eventRoutesBlocked, eventRouteLimit, eventPairLimit, eventRouteInDoubt, eventForeignNextHop,
-	eventPairRestored, eventPairRemoved, eventRouteRestored, eventTurnedOff, eventClusterCIDRNotAllowed, eventClusterPairsOff,
+	eventRouterFound, eventRouterChanged, eventRouterDisabled, eventRoutesBlocked, eventRouteLimit, eventPairLimit, eventRouteInDoubt,
+	eventForeignNextHop, eventPairRestored, eventPairRemoved, eventRouteRestored, eventTurnedOff, eventClusterCIDRNotAllowed, eventClusterPairsOff,
 }
 
 // recordEvent records an event on the node, unless the node is nil. Events with the same topic are deduplicated; see
@@ -101,7 +114,15 @@ func (c *Controller) storeRouterInLedger(ctx context.Context, obs *observation) 
 	if before != "" && before != id {
 		first := obs.nodes[slices.Min(slices.Collect(maps.Keys(obs.nodes)))]
 		c.recordEvent(first, eventRouterChanged, before, fmt.Sprintf(
-			"Pod routes are now added to router %s. The routes on router %s are left in place; remove them when no subnet uses that router as its gateway", id, before))
+			"Pod routes are now added to router %s. The routes on router %s are left in place, because a subnet may still use that router as its gateway", id, before))
+	}
+}
+
+// warnIfRouterDisabled records a Warning event if nodes need routes on a router that is disabled.
+func (c *Controller) warnIfRouterDisabled(obs *observation) {
+	if router := obs.actual.Router; router.Disabled && len(obs.desired.Wants) > 0 {
+		c.recordEvent(firstByName(slices.Collect(maps.Values(obs.nodes))), eventRouterDisabled, router.ID, fmt.Sprintf(
+			"Router %s is disabled, so it forwards no traffic between the pods of different nodes, or for floating IPs", router.ID))
 	}
 }
 
@@ -120,11 +141,15 @@ func (c *Controller) warnRoutesBlocked(err error) {
 		return
 	}
 	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return isNetworkAvailable(node) || !hasServerProviderID(node, c.region) })
+	event := eventRoutesBlocked
 	if len(waiting) == 0 {
 		waiting = []*v1.Node{firstByName(nodes)}
+		if !errors.Is(err, cloud.ErrNotFound) { // the router still has the routes of all nodes
+			event = event.WithoutLoss()
+		}
 	}
 	for _, node := range waiting {
-		c.recordEvent(node, eventRoutesBlocked, lasting[class].Error(), "Pod routes cannot be written: "+err.Error())
+		c.recordEvent(node, event, lasting[class].Error(), "Pod routes cannot be written: "+err.Error())
 	}
 }
 
@@ -143,7 +168,7 @@ func (c *Controller) warnRouteLimitReached(_ context.Context, err *LimitError, r
 	}
 }
 
-func (c *Controller) warnPairLimitReached(_ context.Context, node string, port Port, err error) {
+func (c *Controller) warnPairLimitReached(_ context.Context, node string, port neutron.Port, err error) {
 	if obs := c.lastObservation.Load(); obs != nil {
 		c.recordEvent(obs.nodes[node], eventPairLimit, fmt.Sprint(port.ID, len(port.AddressPairs)), fmt.Sprintf(
 			"Port %s has %s and no room for the node's pod CIDRs: %v", port.ID, step.Count(len(port.AddressPairs), "address pair"), err))
@@ -171,7 +196,7 @@ func (c *Controller) warnAboutForeignRoutes(obs *observation) {
 		}
 	}
 	for _, t := range obs.assessment.contested {
-		if key, _ := t.route.parseKey(); withheld[key] {
+		if key, _ := parseKey(t.route); withheld[key] {
 			continue
 		}
 		c.recordEvent(obs.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.route), fmt.Sprintf(
@@ -197,7 +222,7 @@ func (c *Controller) missingRoutes() []routeKey {
 }
 
 // countRoutes returns how many routes this cluster has on the router, and how many routes the cluster needs.
-func (c *Controller) countRoutes(router Router) (own, desired int) {
+func (c *Controller) countRoutes(router neutron.Router) (own, desired int) {
 	obs := c.lastObservation.Load()
 	if obs == nil {
 		return 0, 0

@@ -12,17 +12,10 @@ import (
 	"underlay/internal/neutron"
 )
 
-// ExternalAPI is an optional part of Cloud. It reads the subnets of the router's external network. If a Cloud does not
-// implement it, only the router's own addresses on that network are known.
-type ExternalAPI interface {
-	// NetworkCIDRs lists the ranges of the network's visible subnets with one API call.
-	NetworkCIDRs(ctx context.Context, networkID string) ([]string, error)
-}
-
 // externalNetwork describes the external network that a router's gateway is attached to.
 type externalNetwork struct {
 	id      string
-	gateway []FixedIP
+	gateway []neutron.FixedIP
 	// ranges are the CIDRs of the subnets that these credentials can see, followed by the router's own addresses.
 	ranges []netip.Prefix
 	readAt time.Time // when the network was last read
@@ -31,28 +24,25 @@ type externalNetwork struct {
 // overlap returns the first of the network's ranges that overlaps the prefix. Any overlap counts, because the hosts of an
 // external network have no visible ports that would show which addresses are in use.
 func (n externalNetwork) overlap(prefix netip.Prefix) (netip.Prefix, bool) {
-	if at := slices.IndexFunc(n.ranges, prefix.Overlaps); at >= 0 {
-		return n.ranges[at], true
-	}
-	return netip.Prefix{}, false
+	return neutron.FirstOverlap(n.ranges, prefix)
 }
 
 // hasGatewayOn reports whether the router has an external address on the subnet.
 func (n externalNetwork) hasGatewayOn(subnetID string) bool {
-	return slices.ContainsFunc(n.gateway, func(ip FixedIP) bool { return ip.SubnetID == subnetID })
+	return slices.ContainsFunc(n.gateway, func(ip neutron.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
 // readExternal returns the router's external network from a cache. It makes one API call if the gateway has changed, or
 // if the cache is older than routerSubnetCacheTTL. If the call fails and the gateway is unchanged, the cached ranges
 // are used for another routerSubnetCacheTTL. The caller must hold observeMu.
-func (c *Controller) readExternal(ctx context.Context, router Router) (externalNetwork, error) {
+func (c *Controller) readExternal(ctx context.Context, router neutron.Router) (externalNetwork, error) {
 	unchanged := c.external.id == router.GatewayNetworkID && slices.Equal(c.external.gateway, router.GatewayIPs)
 	if unchanged && time.Since(c.external.readAt) < routerSubnetCacheTTL {
 		return c.external, nil
 	}
 	network := externalNetwork{id: router.GatewayNetworkID, gateway: router.GatewayIPs, readAt: time.Now()}
-	if api, ok := c.routerAPI.(ExternalAPI); ok && network.id != "" {
-		cidrs, err := api.NetworkCIDRs(ctx, network.id)
+	if network.id != "" {
+		cidrs, err := c.api.NetworkCIDRs(ctx, network.id)
 		if err != nil && unchanged {
 			klog.FromContext(ctx).Info("The last known external subnets are used", "router", router.ID, "reason", err)
 			c.external.readAt = network.readAt

@@ -49,7 +49,7 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("reason", "address-pairs-only"))
 	var errs []error
 	for _, id := range ids {
-		err := (&routerWriter{api: c.routerAPI, id: id}).removeDirectly(ctx, written.routes)
+		err := (&routerWriter{api: c.api, id: id}).removeDirectly(ctx, written.routes)
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			errs = append(errs, fmt.Errorf("remove routes from router %s: %w", id, err))
 		}
@@ -60,7 +60,7 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 // routersToCleanUp returns the routers that may have routes of this cluster. That is the configured router or, if none
 // is configured, each router on the nodes' subnets.
 func (c *Controller) routersToCleanUp(ctx context.Context) ([]string, error) {
-	features, err := c.routerAPI.Features(ctx)
+	features, err := c.api.Features(ctx)
 	if err != nil || !features.Routes {
 		return nil, err
 	}
@@ -71,9 +71,9 @@ func (c *Controller) routersToCleanUp(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	subnets := subnetsOf(c.nodes(), ports)
+	subnets := NodeSubnets(c.nodes(), ports)
 	if len(subnets) == 0 {
 		return nil, fmt.Errorf("find the router of %s: none of their ports is visible", step.Count(len(c.nodes()), "node"))
 	}
-	return c.routerAPI.RoutersOn(ctx, subnets)
+	return c.api.RoutersOn(ctx, subnets)
 }

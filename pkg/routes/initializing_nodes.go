@@ -35,7 +35,7 @@ func (n *initializingNodes) anyPending(nodes func() []*v1.Node) bool {
 	seen := map[types.UID]time.Time{}
 	found := false
 	for _, node := range nodes() {
-		if len(node.Spec.PodCIDRs) == 0 || !Uninitialized(node) {
+		if len(node.Spec.PodCIDRs) == 0 || !nodestate.Uninitialized(node) {
 			continue
 		}
 		since, known := n.since[node.UID]
@@ -49,10 +49,7 @@ func (n *initializingNodes) anyPending(nodes func() []*v1.Node) bool {
 	return found
 }
 
-// Uninitialized reports whether the node still has the taint node.cloudprovider.kubernetes.io/uninitialized.
-func Uninitialized(node *v1.Node) bool { return nodestate.Uninitialized(node) }
-
 // nodeFingerprint returns a string that changes whenever the node changes in a way that may affect its routes.
 func nodeFingerprint(node *v1.Node) string {
-	return fmt.Sprint(node.UID, node.Spec.ProviderID, node.Spec.PodCIDRs, node.Status.NodeInfo.SystemUUID, internalIPs(node), Uninitialized(node))
+	return fmt.Sprint(node.UID, node.Spec.ProviderID, node.Spec.PodCIDRs, node.Status.NodeInfo.SystemUUID, internalIPs(node), nodestate.Uninitialized(node))
 }

@@ -7,49 +7,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"underlay/internal/keylock"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 )
 
-// Ledger records which routes this cluster wrote, across restarts. It is a write-ahead log: a route is recorded before it
-// is added to the router, and its entry is removed after the route and its address pair are gone. So the owner of a route
-// is still known after its node and instance have both disappeared.
-type Ledger interface {
-	// Load reads all entries. An empty ledger is not an error.
-	Load(ctx context.Context) ([]Route, error)
-	// Save replaces all entries. It returns ErrLedgerChanged if another writer changed the ledger since the last Load
-	// or Save of this Ledger.
-	Save(ctx context.Context, routes []Route) error
-}
-
 // ErrLedgerChanged means that another writer changed the ledger. The caller should load it, merge the entries and save
 // again.
 var ErrLedgerChanged = errors.New("the ledger was modified concurrently")
-
-// MemoryLedger is a Ledger that does not survive a restart. It is for tests, and for clusters that do not allow the
-// ConfigMap.
-type MemoryLedger struct {
-	mu     sync.Mutex
-	routes []Route
-}
-
-// Load reads all entries.
-func (l *MemoryLedger) Load(context.Context) ([]Route, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.routes), nil
-}
-
-// Save replaces all entries.
-func (l *MemoryLedger) Save(_ context.Context, routes []Route) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.routes = slices.Clone(routes)
-	return nil
-}
 
 // ledgerEntries are the contents of the ledger.
 type ledgerEntries struct {
@@ -59,11 +25,11 @@ type ledgerEntries struct {
 	clusterPairs map[portPrefix]bool
 }
 
-func parseEntries(routes []Route) ledgerEntries {
+func parseEntries(routes []neutron.Route) ledgerEntries {
 	entries := ledgerEntries{routes: make(map[routeKey]bool, len(routes)), clusterPairs: map[portPrefix]bool{}}
 	for _, r := range routes {
 		portID, namesPort := strings.CutPrefix(r.NextHop, owner.LedgerPortPrefix)
-		if key, ok := r.parseKey(); ok {
+		if key, ok := parseKey(r); ok {
 			entries.routes[key] = true
 		} else if prefix, err := neutron.ParsePrefix(r.Destination); err == nil && namesPort {
 			entries.clusterPairs[portPrefix{portID, prefix}] = true
@@ -72,13 +38,13 @@ func parseEntries(routes []Route) ledgerEntries {
 	return entries
 }
 
-func (e ledgerEntries) list() []Route {
-	routes := make([]Route, 0, len(e.routes)+len(e.clusterPairs))
+func (e ledgerEntries) list() []neutron.Route {
+	routes := make([]neutron.Route, 0, len(e.routes)+len(e.clusterPairs))
 	for _, key := range slices.SortedFunc(maps.Keys(e.routes), routeKey.compare) {
 		routes = append(routes, key.route())
 	}
 	for _, pair := range slices.SortedFunc(maps.Keys(e.clusterPairs), portPrefix.compare) {
-		routes = append(routes, Route{Destination: pair.prefix.String(), NextHop: owner.LedgerPortPrefix + pair.portID})
+		routes = append(routes, neutron.Route{Destination: pair.prefix.String(), NextHop: owner.LedgerPortPrefix + pair.portID})
 	}
 	return routes
 }
@@ -97,14 +63,14 @@ func withChanges[K comparable](set map[K]bool, add, remove []K) map[K]bool {
 
 // ledgerCache is this process's copy of the ledger.
 type ledgerCache struct {
-	ledger Ledger
+	ledger *ConfigMapLedger
 	mu     keylock.Mutex // guards entries
 	// entries are loaded on first use, and their maps are nil until then. The maps are replaced rather than modified, so
 	// that readers need no copy.
 	entries ledgerEntries
 }
 
-func newLedgerCache(ledger Ledger) *ledgerCache {
+func newLedgerCache(ledger *ConfigMapLedger) *ledgerCache {
 	return &ledgerCache{ledger: ledger}
 }
 
@@ -215,27 +181,17 @@ func (c *ledgerCache) merge(ctx context.Context) error {
 // router returns the router ID that is stored in the ledger, or "" if there is none. The ledger must have been loaded
 // first.
 func (c *ledgerCache) router() string {
-	if ledger, ok := c.ledger.(interface{ Router() string }); ok {
-		return ledger.Router()
-	}
-	return ""
+	return c.ledger.Router()
 }
 
 // isPersistent reports whether the ledger is known to survive a restart.
 func (c *ledgerCache) isPersistent() bool {
-	ledger, ok := c.ledger.(*ConfigMapLedger)
-	return ok && ledger.isPersistent()
+	return c.ledger.isPersistent()
 }
 
 // setRouter stores the ID of the router that has the cluster's routes, and returns the previous ID, or "" if none is
-// known. It does nothing if the ledger cannot store a router ID.
+// known.
 func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, err error) {
-	ledger, ok := c.ledger.(interface {
-		SetRouter(ctx context.Context, id string) (string, error)
-	})
-	if !ok {
-		return "", nil
-	}
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return "", err
@@ -244,7 +200,7 @@ func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, 
 	if err := c.loadOnce(ctx); err != nil {
 		return "", err
 	}
-	before, err = ledger.SetRouter(ctx, id)
+	before, err = c.ledger.SetRouter(ctx, id)
 	if !errors.Is(err, ErrLedgerChanged) {
 		return before, err
 	}
@@ -254,7 +210,7 @@ func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, 
 	if err := c.ledger.Save(ctx, c.entries.list()); err != nil {
 		return "", fmt.Errorf("save the route ledger: %w", err)
 	}
-	return ledger.SetRouter(ctx, id)
+	return c.ledger.SetRouter(ctx, id)
 }
 
 func (c *ledgerCache) load(ctx context.Context) (ledgerEntries, error) {

@@ -42,7 +42,7 @@ var (
 	routeC = routeKeyFor("fd00:244::/64", "fd00:10::3")
 )
 
-func read(t *testing.T, l Ledger) []string {
+func read(t *testing.T, l *ConfigMapLedger) []string {
 	t.Helper()
 	routes, err := l.Load(t.Context())
 	if err != nil {
@@ -249,7 +249,6 @@ func TestLedger_NamesRouter(t *testing.T) {
 	}
 	note(first, "c", "b")
 	note(newLedgerCache(NewConfigMapLedger(kube)), "c", "c")
-	note(newLedgerCache(&MemoryLedger{}), "c", "")
 	if diff := cmp.Diff(texts(routeA, routeB), read(t, NewConfigMapLedger(kube))); diff != "" {
 		t.Errorf("routes (-want +got):\n%s", diff)
 	}

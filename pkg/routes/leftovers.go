@@ -11,14 +11,13 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/neutron"
-	"underlay/internal/podcidr"
 	"underlay/internal/step"
 )
 
 // Leftovers are routes and address pairs that a deleted cluster left behind. Neutron records no owner for either, so
 // the only evidence is that their addresses are inside the cluster's pod address ranges.
 type Leftovers struct {
-	Router Router
+	Router neutron.Router
 	Routes []LeftoverRoute
 	Pairs  []LeftoverPairs
 }
@@ -26,7 +25,7 @@ type Leftovers struct {
 // LeftoverRoute is a leftover route. DeviceID is the UUID of the server that has its next hop, or "" if no port of the
 // project has that address.
 type LeftoverRoute struct {
-	Route
+	neutron.Route
 	DeviceID string
 }
 
@@ -40,18 +39,18 @@ type LeftoverPairs struct {
 // the router's subnets. If attached is empty because there is no router, it searches all ports. It never returns anything
 // outside the ranges, nor a pair for a whole cluster CIDR, which a user may have added. It is pure, and its result is
 // sorted.
-func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []netip.Prefix) Leftovers {
+func FindLeftovers(router neutron.Router, attached []Interface, ports []neutron.Port, ranges []netip.Prefix) Leftovers {
 	found := Leftovers{Router: router}
-	index, subnets := indexPorts(ports), newRouterSubnets(attached)
+	index, subnets := neutron.IndexPorts(ports), newRouterSubnets(attached)
 	routed := map[netip.Prefix]bool{}
 	for _, route := range router.Routes {
-		key, ok := route.parseKey()
+		key, ok := parseKey(route)
 		if !ok || !withinAny(key.prefix, ranges) {
 			continue
 		}
 		routed[key.prefix] = true
 		leftover := LeftoverRoute{Route: route}
-		for _, port := range index.byAddress[key.nextHop] {
+		for _, port := range index.ByAddress()[key.nextHop] {
 			if len(attached) == 0 || subnets.portHasAddress(port, key.nextHop) {
 				leftover.DeviceID = port.DeviceID
 			}
@@ -73,11 +72,11 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 // leftoverPairsOf returns the CIDRs of the port's address pairs that lie in the ranges and use the port's own MAC
 // address. A pair for a whole cluster CIDR is returned only if it is in routed, which has the destinations of the
 // router's routes.
-func leftoverPairsOf(port *Port, ranges []netip.Prefix, routed map[netip.Prefix]bool) []string {
+func leftoverPairsOf(port *neutron.Port, ranges []netip.Prefix, routed map[netip.Prefix]bool) []string {
 	var pairs []string
 	for _, p := range port.AddressPairs {
 		prefix, ok := p.Prefix()
-		if ok && p.MACAddress == "" && withinAny(prefix, ranges) && (routed[prefix] || !podcidr.IsWholeRange(prefix, ranges)) {
+		if ok && p.MACAddress == "" && withinAny(prefix, ranges) && (routed[prefix] || !neutron.IsWholeRange(prefix, ranges)) {
 			pairs = append(pairs, prefix.String())
 		}
 	}
@@ -85,8 +84,8 @@ func leftoverPairsOf(port *Port, ranges []netip.Prefix, routed map[netip.Prefix]
 }
 
 // onRouterSubnet reports whether the port is on a subnet of the router.
-func onRouterSubnet(port *Port, attached []Interface) bool {
-	return len(attached) == 0 || slices.ContainsFunc(port.FixedIPs, func(ip FixedIP) bool {
+func onRouterSubnet(port *neutron.Port, attached []Interface) bool {
+	return len(attached) == 0 || slices.ContainsFunc(port.FixedIPs, func(ip neutron.FixedIP) bool {
 		return slices.ContainsFunc(attached, func(i Interface) bool { return i.SubnetID == ip.SubnetID })
 	})
 }
@@ -113,7 +112,7 @@ func Clear(ctx context.Context, routers RouterAPI, ports PortAPI, s step.Step) e
 	var err error
 	switch s := s.(type) {
 	case RemoveRoutes:
-		err = (&routerWriter{api: routers, id: s.RouterID}).removeDirectly(ctx, routeKeysOf(Router{Routes: s.Routes}))
+		err = (&routerWriter{api: routers, id: s.RouterID}).removeDirectly(ctx, routeKeysOf(neutron.Router{Routes: s.Routes}))
 	case SetPairs:
 		var change pairChange
 		for _, cidr := range s.Remove {

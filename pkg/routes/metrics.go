@@ -40,7 +40,7 @@ var observationGauges = []struct {
 	}},
 	{telemetry.Metric{
 		Name: "underlay_routes_healthy", Type: "gauge",
-		Meaning: "Needed routes that are on the router and whose port allows the pod CIDR.",
+		Meaning: "Needed routes that are on an enabled router and whose port allows the pod CIDR.",
 		Advice:  "Less than underlay_routes_desired for minutes: some node has no pod network; see its events.",
 	}, func(obs *observation) float64 { return float64(obs.countHealthy()) }},
 	{telemetry.Metric{
@@ -109,7 +109,7 @@ func updateGauges(obs *observation) {
 func (obs *observation) countHealthy() int {
 	n := len(obs.clusterPairs.desired) - len(obs.clusterPairs.missing)
 	for _, s := range obs.assessment.states {
-		if s.healthy() {
+		if s.healthy() && !obs.actual.Router.Disabled {
 			n++
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 )
 
@@ -19,9 +20,9 @@ import (
 type model struct {
 	cluster    []netip.Prefix
 	nodes      []*v1.Node
-	ports      []Port
+	ports      []neutron.Port
 	interfaces []Interface
-	router     Router
+	router     neutron.Router
 	written    map[routeKey]bool
 	features   Features
 }
@@ -29,7 +30,7 @@ type model struct {
 func newModel() *model {
 	return &model{
 		cluster:  []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:244::/48")},
-		router:   Router{ID: "r1", Name: "pods"},
+		router:   neutron.Router{ID: "r1", Name: "pods"},
 		written:  map[routeKey]bool{},
 		features: Features{Routes: true, AtomicRoutes: true, AddressPairs: true},
 	}
@@ -54,10 +55,10 @@ func (m *model) subnetOf(addr string) string {
 }
 
 // port adds a port of a server, which has a name here.
-func (m *model) port(id, server string, addrs ...string) *Port {
-	p := Port{ID: id, NetworkID: "net", DeviceID: serverNamed(server), PortSecurity: true}
+func (m *model) port(id, server string, addrs ...string) *neutron.Port {
+	p := neutron.Port{ID: id, NetworkID: "net", DeviceID: serverNamed(server), PortSecurity: true}
 	for _, addr := range addrs {
-		p.FixedIPs = append(p.FixedIPs, FixedIP{SubnetID: m.subnetOf(addr), Address: addr})
+		p.FixedIPs = append(p.FixedIPs, neutron.FixedIP{SubnetID: m.subnetOf(addr), Address: addr})
 	}
 	m.ports = append(m.ports, p)
 	return &m.ports[len(m.ports)-1]
@@ -96,7 +97,7 @@ func (m *model) desired() Desired {
 func (m *model) actual() Actual {
 	return Actual{
 		Router: m.router, FilterPorts: m.features.AddressPairs, Written: m.written,
-		attached: newRouterSubnets(m.interfaces), ports: indexPorts(m.ports),
+		attached: newRouterSubnets(m.interfaces), ports: neutron.IndexPorts(m.ports),
 	}
 }
 
@@ -115,14 +116,14 @@ func (m *model) apply(s step.Step) {
 	switch s := s.(type) {
 	case AddRoutes:
 		for _, r := range s.Routes {
-			key, _ := r.parseKey()
+			key, _ := parseKey(r)
 			m.written[key] = true
 			if !slices.Contains(m.router.Routes, r) {
 				m.router.Routes = append(m.router.Routes, r)
 			}
 		}
 	case RemoveRoutes:
-		m.router.Routes = slices.DeleteFunc(m.router.Routes, func(r Route) bool { return slices.Contains(s.Routes, r) })
+		m.router.Routes = slices.DeleteFunc(m.router.Routes, func(r neutron.Route) bool { return slices.Contains(s.Routes, r) })
 	case SetPairs:
 		for i := range m.ports {
 			if m.ports[i].ID == s.PortID {

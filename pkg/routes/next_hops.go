@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"underlay/internal/neutron"
 )
 
 // nextHopLookup caches the ports that have the next hops of routes that this cluster does not own. The shared port list
@@ -15,7 +17,7 @@ import (
 type nextHopLookup struct {
 	// routes are the routes whose next hops were looked up. A value is true if the router still had the route.
 	routes map[routeKey]bool
-	ports  map[netip.Addr][]*Port
+	ports  map[netip.Addr][]*neutron.Port
 	// hidden is true for the next hops whose ports may be invisible, because they are on a subnet that belongs to another
 	// project and has no node.
 	hidden map[netip.Addr]bool
@@ -24,8 +26,8 @@ type nextHopLookup struct {
 
 // nextHopPorts returns the ports of any project that have the route's next hop on a subnet of the router. It uses the
 // ports that refreshNextHops has looked up, and falls back to the shared port list.
-func (a *Actual) nextHopPorts(key routeKey) []*Port {
-	found := slices.DeleteFunc(slices.Clone(a.nextHops.ports[key.nextHop]), func(port *Port) bool { return !a.attached.portHasAddress(port, key.nextHop) })
+func (a *Actual) nextHopPorts(key routeKey) []*neutron.Port {
+	found := slices.DeleteFunc(slices.Clone(a.nextHops.ports[key.nextHop]), func(port *neutron.Port) bool { return !a.attached.portHasAddress(port, key.nextHop) })
 	if len(found) > 0 {
 		return found
 	}
@@ -70,20 +72,16 @@ func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, obs *obse
 
 // lookUpPorts returns the ports that have the addresses, by address. If the shared port list has a port that the lookup
 // did not find, it marks that list as stale.
-func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, listed *portIndex) (map[netip.Addr][]*Port, error) {
-	api, ok := c.routerAPI.(LookupAPI)
-	if !ok {
-		return nil, nil
-	}
-	ports, err := api.PortsWithAddresses(ctx, addresses)
+func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, listed *neutron.PortIndex) (map[netip.Addr][]*neutron.Port, error) {
+	ports, err := c.api.PortsWithAddresses(ctx, addresses)
 	if isPermanent(err) {
 		return nil, nil // fall back to the shared port list
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look up the next hops of other routes: %w", err)
 	}
-	found := indexPorts(ports).byAddress
-	if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return len(found[a]) < len(listed.byAddress[a]) }) {
+	found := neutron.IndexPorts(ports).ByAddress()
+	if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return len(found[a]) < len(listed.ByAddress()[a]) }) {
 		c.portsStale.Store(true)
 	}
 	return found, nil
@@ -92,7 +90,7 @@ func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, li
 // hiddenAddresses returns the addresses whose ports may be invisible. Such an address is on a subnet that has no nodes,
 // and that either belongs to another project or has an owner that cannot be read.
 func (c *Controller) hiddenAddresses(ctx context.Context, addresses []netip.Addr, s *snapshot) (map[netip.Addr]bool, error) {
-	withNodes := subnetsOf(s.nodes, s.ports)
+	withNodes := NodeSubnets(s.nodes, s.ports)
 	var ids []string
 	for id, subnet := range s.attached.subnets {
 		if !slices.Contains(withNodes, id) && slices.ContainsFunc(addresses, subnet.Contains) {
@@ -103,7 +101,7 @@ func (c *Controller) hiddenAddresses(ctx context.Context, addresses []netip.Addr
 		return nil, nil
 	}
 	slices.Sort(ids)
-	owners, err := c.routerAPI.ForeignSubnets(ctx, ids)
+	owners, err := c.api.ForeignSubnets(ctx, ids)
 	switch {
 	case err == nil:
 		ids = slices.Collect(maps.Keys(owners))

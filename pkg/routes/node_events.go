@@ -12,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/nodestate"
 	"underlay/internal/poll"
 )
 
@@ -63,7 +64,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 // false for an uninitialized node, because PrepareNode writes that node's address pairs.
 func (c *Controller) needsReconcile(node *v1.Node) bool {
 	if c.allowClusterCIDRs {
-		return !Uninitialized(node)
+		return !nodestate.Uninitialized(node)
 	}
 	return len(node.Spec.PodCIDRs) > 0
 }
@@ -193,7 +194,7 @@ func (obs *observation) waitingNodes() map[string][]DesiredRoute {
 // most nodes get their routes without waiting for Nova.
 func (obs *observation) nextHopsCertain(name string) bool {
 	node := obs.nodes[name]
-	if !Uninitialized(node) && len(internalIPs(node)) > 0 {
+	if !nodestate.Uninitialized(node) && len(internalIPs(node)) > 0 {
 		return true
 	}
 	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return len(obs.desired.candidates[nodeCIDR{name, cidr}]) != 1 })

@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 )
 
@@ -151,7 +153,7 @@ func (c *Controller) observeUnlessSufficient(ctx context.Context, reread freshne
 	c.knownMismatches = obs.portMismatches()
 	// With allow-cluster-cidr, the ports of a node that is known only by its name cannot be found before its
 	// initialization. So it is no error that no port is visible while all nodes are uninitialized.
-	noNodeInitialized := c.allowClusterCIDRs && !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return !Uninitialized(node) })
+	noNodeInitialized := c.allowClusterCIDRs && !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return !nodestate.Uninitialized(node) })
 	if obs.portListUnusable() && !noNodeInitialized {
 		return nil, fmt.Errorf("read the ports of %s: none is visible, but there are routes to them; check that the credentials are "+
 			"for the nodes' project. Nothing is changed in the meantime: %w", step.Count(len(s.nodes), "node"), cloud.ErrUnavailable)
@@ -194,13 +196,13 @@ type snapshot struct {
 	region    string
 	features  Features
 	ledger    ledgerEntries
-	ports     *portIndex
+	ports     *neutron.PortIndex
 	pairsOnly bool // if true, attached and router are empty
 	// allowClusterCIDRs is true if the nodes need neither routes nor address pairs for their own pod CIDRs.
 	allowClusterCIDRs bool
 	attached          routerSubnets
 	external          externalNetwork
-	router            Router
+	router            neutron.Router
 	// routerFresh and portsFresh are true if the router and the ports were read for this snapshot.
 	routerFresh, portsFresh bool
 	nextHops                nextHopLookup
@@ -208,7 +210,7 @@ type snapshot struct {
 }
 
 func (s *snapshot) routerReachesNodes() bool {
-	return slices.ContainsFunc(subnetsOf(s.nodes, s.ports), s.attached.includesSubnet)
+	return slices.ContainsFunc(NodeSubnets(s.nodes, s.ports), s.attached.includesSubnet)
 }
 
 // toObservation computes the desired state from the snapshot, and compares it with the actual state. It makes no API
@@ -239,7 +241,7 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 		routerFresh: reread.readRouter, nextHops: c.nextHops, conflicts: c.conflicts,
 	}
 	var err error
-	if s.features, err = c.routerAPI.Features(ctx); err != nil {
+	if s.features, err = c.api.Features(ctx); err != nil {
 		return nil, fmt.Errorf("list Neutron extensions: %w", err)
 	}
 	if !s.features.Routes && !c.pairsOnly {
@@ -279,7 +281,7 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 	return s, nil
 }
 
-func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, reread freshness) (Router, error) {
+func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, reread freshness) (neutron.Router, error) {
 	read := c.routerWriter.cachedRouter
 	if reread.readRouter {
 		read = c.routerWriter.read
@@ -292,24 +294,24 @@ func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, rer
 		if c.configuredRouterID != "" {
 			origin = "which [Route] router-id names"
 		}
-		cause := cmp.Or(DescribeForeignRouter(ctx, c.routerAPI, id, subnetsOf(s.nodes, s.ports)), "this project has no such router")
-		return Router{}, fmt.Errorf("read router %s, %s: %s: %w", id, origin, cause, err)
+		cause := cmp.Or(DescribeForeignRouter(ctx, c.api, id, NodeSubnets(s.nodes, s.ports)), "this project has no such router")
+		return neutron.Router{}, fmt.Errorf("read router %s, %s: %s: %w", id, origin, cause, err)
 	case err != nil:
-		return Router{}, fmt.Errorf("read router %s: %w", id, err)
+		return neutron.Router{}, fmt.Errorf("read router %s: %w", id, err)
 	}
 	return router, nil
 }
 
-func (c *Controller) listPorts(ctx context.Context, maxAge time.Duration) (*portIndex, error) {
+func (c *Controller) listPorts(ctx context.Context, maxAge time.Duration) (*neutron.PortIndex, error) {
 	if c.portsStale.Swap(false) {
 		maxAge = 0
 	}
-	ports, err := c.portAPI.Ports(ctx, maxAge)
+	ports, err := c.api.Ports(ctx, maxAge)
 	if err != nil {
 		return nil, fmt.Errorf("list ports: %w", err)
 	}
 	c.pairWriter.setPorts(ports)
-	return indexPorts(ports), nil
+	return neutron.IndexPorts(ports), nil
 }
 
 // refresh returns the observation for the snapshot, after reading again any cached data that appears to be outdated. The

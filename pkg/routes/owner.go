@@ -1,5 +1,7 @@
 package routes
 
+import "underlay/internal/neutron"
+
 // ownership is the owner of a route.
 type ownership int
 
@@ -55,9 +57,9 @@ func (a *Actual) ownerOf(key routeKey, desired *Desired) ownership {
 }
 
 // listedNextHopPorts returns the ports in the shared port list that have the route's next hop on a subnet of the router.
-func (a *Actual) listedNextHopPorts(key routeKey) []*Port {
-	var held []*Port
-	for _, port := range a.ports.byAddress[key.nextHop] {
+func (a *Actual) listedNextHopPorts(key routeKey) []*neutron.Port {
+	var held []*neutron.Port
+	for _, port := range a.ports.ByAddress()[key.nextHop] {
 		if a.attached.portHasAddress(port, key.nextHop) {
 			held = append(held, port)
 		}

@@ -14,6 +14,7 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/batch"
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 )
 
@@ -43,24 +44,24 @@ type pairWriter struct {
 
 	mu sync.Mutex
 	// ports caches the ports by ID, so that a write finds its port's revision without searching the shared port list.
-	ports   map[string]Port
+	ports   map[string]neutron.Port
 	backoff backoff.Keyed[portRevision]
 }
 
 // pairHooks are the callbacks of pairWriter into the controller.
 type pairHooks struct {
 	// onLimitReached is called for a port that has reached its limit of address pairs.
-	onLimitReached func(ctx context.Context, node string, port Port, err error)
+	onLimitReached func(ctx context.Context, node string, port neutron.Port, err error)
 	// beforeRemove is called before pairs are removed. afterWrite is called after a write has taken effect.
 	beforeRemove func(from writeTarget)
-	afterWrite   func(ctx context.Context, before Port, c pairChange)
+	afterWrite   func(ctx context.Context, before neutron.Port, c pairChange)
 }
 
 // noPairHooks do nothing. They are for a pairWriter that does not belong to a Controller.
 var noPairHooks = pairHooks{
-	onLimitReached: func(context.Context, string, Port, error) {},
+	onLimitReached: func(context.Context, string, neutron.Port, error) {},
 	beforeRemove:   func(writeTarget) {},
-	afterWrite:     func(context.Context, Port, pairChange) {},
+	afterWrite:     func(context.Context, neutron.Port, pairChange) {},
 }
 
 // portRevision is the backoff key of a port that rejected a write. It includes the revision, so that the write is retried
@@ -71,15 +72,15 @@ type portRevision struct {
 }
 
 func newPairWriter(api PortAPI, hooks pairHooks) *pairWriter {
-	p := &pairWriter{api: api, hooks: hooks, ports: map[string]Port{}}
+	p := &pairWriter{api: api, hooks: hooks, ports: map[string]neutron.Port{}}
 	p.queue = batch.NewKeyed(p.commit, batch.Parallel(maxParallelPortWrites), batch.Timeout(portBatchTimeout))
 	return p
 }
 
 // setPorts replaces the cached ports with those of the shared port list. That list already has the results of all
 // earlier writes.
-func (p *pairWriter) setPorts(ports []Port) {
-	byID := make(map[string]Port, len(ports))
+func (p *pairWriter) setPorts(ports []neutron.Port) {
+	byID := make(map[string]neutron.Port, len(ports))
 	for _, port := range ports {
 		byID[port.ID] = port
 	}
@@ -116,7 +117,7 @@ func (p *pairWriter) commit(ctx context.Context, portID string, changes []pairCh
 func (p *pairWriter) write(ctx context.Context, portID string, c pairChange) error {
 	port, err := p.cachedPort(ctx, portID)
 	// unanswered is the state of the port before a write that got no response, and that may have succeeded.
-	var unanswered *Port
+	var unanswered *neutron.Port
 	for attempt := 1; err == nil; attempt++ {
 		merged := mergePairs(port.AddressPairs, c.ensure, c.remove)
 		if !port.PortSecurity || slices.Equal(merged, port.AddressPairs) {
@@ -131,7 +132,7 @@ func (p *pairWriter) write(ctx context.Context, portID string, c pairChange) err
 			// not increase their number.
 			return err
 		}
-		var written Port
+		var written neutron.Port
 		written, err = p.api.SetAddressPairs(ctx, portID, port.Revision, merged)
 		if err == nil {
 			p.cachePort(written)
@@ -152,7 +153,7 @@ func (p *pairWriter) write(ctx context.Context, portID string, c pairChange) err
 
 // handleWriteError decides how to continue after a failed write. It returns either the port as just read, for another
 // attempt, or the final error.
-func (p *pairWriter) handleWriteError(ctx context.Context, port Port, c pairChange, attempt int, err error) (Port, error) {
+func (p *pairWriter) handleWriteError(ctx context.Context, port neutron.Port, c pairChange, attempt int, err error) (neutron.Port, error) {
 	busy := errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous)
 	invalid := errors.Is(err, cloud.ErrInvalid)
 	if errors.Is(err, cloud.ErrNotFound) {
@@ -160,11 +161,11 @@ func (p *pairWriter) handleWriteError(ctx context.Context, port Port, c pairChan
 	}
 	if busy && attempt < pairAttempts || invalid {
 		if pauseErr := waitBeforeRetry(ctx, attempt); pauseErr != nil {
-			return Port{}, cloud.Join(err, pauseErr)
+			return neutron.Port{}, cloud.Join(err, pauseErr)
 		}
 		again, readErr := p.api.Port(ctx, port.ID)
 		if readErr != nil {
-			return Port{}, cloud.Join(err, readErr)
+			return neutron.Port{}, cloud.Join(err, readErr)
 		}
 		p.cachePort(again)
 		// If the write was rejected as invalid, port security may have been turned off in the meantime.
@@ -178,10 +179,10 @@ func (p *pairWriter) handleWriteError(ctx context.Context, port Port, c pairChan
 		err = fmt.Errorf("the port already has %s: %w", step.Count(len(port.AddressPairs), "address pair"), err)
 	}
 	backOffIfPermanent(&p.backoff, portRevision{port.ID, port.Revision}, err)
-	return Port{}, err
+	return neutron.Port{}, err
 }
 
-func (p *pairWriter) cachedPort(ctx context.Context, portID string) (Port, error) {
+func (p *pairWriter) cachedPort(ctx context.Context, portID string) (neutron.Port, error) {
 	p.mu.Lock()
 	port, ok := p.ports[portID]
 	p.mu.Unlock()
@@ -195,7 +196,7 @@ func (p *pairWriter) cachedPort(ctx context.Context, portID string) (Port, error
 	return port, err
 }
 
-func (p *pairWriter) cachePort(port Port) {
+func (p *pairWriter) cachePort(port neutron.Port) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ports[port.ID] = port

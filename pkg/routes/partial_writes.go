@@ -87,7 +87,7 @@ func (r *routerBatch) checkBlockingRoute(ctx context.Context, attached routerSub
 	router, _ := r.writer.cachedRouter(ctx)
 	var unreachable []string
 	for _, route := range router.Routes {
-		if key, ok := route.parseKey(); ok && !attached.reachesNextHop(key.nextHop) {
+		if key, ok := parseKey(route); ok && !attached.reachesNextHop(key.nextHop) {
 			unreachable = append(unreachable, route.Destination+" via "+route.NextHop)
 		}
 	}

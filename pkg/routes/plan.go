@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 )
 
 // Actual is the state of the cloud that matters for routes.
 type Actual struct {
-	Router Router
+	Router neutron.Router
 	// PairsOnly is true if the network plugin routes between the nodes. Every route then counts as existing, and only the
 	// nodes' ports are checked.
 	PairsOnly bool
@@ -23,7 +24,7 @@ type Actual struct {
 	Written map[routeKey]bool
 
 	attached      routerSubnets
-	ports         *portIndex
+	ports         *neutron.PortIndex
 	nextHops      nextHopLookup
 	pastConflicts conflictHistory
 	// atomicRoutes is true if Neutron has the extraroute-atomic extension, which `openstack router remove route` needs.
@@ -31,7 +32,7 @@ type Actual struct {
 }
 
 // enforcesPairs reports whether the port drops the packets that its address pairs do not allow. port may be nil.
-func (a *Actual) enforcesPairs(port *Port) bool {
+func (a *Actual) enforcesPairs(port *neutron.Port) bool {
 	return port != nil && a.FilterPorts && port.PortSecurity
 }
 
@@ -39,7 +40,7 @@ func (a *Actual) enforcesPairs(port *Port) bool {
 // with its own MAC address covers the prefix. An existing pair for the whole cluster CIDR is enough. A port that is not
 // visible is assumed to allow the prefix.
 func (a *Actual) allows(portID string, prefix netip.Prefix) bool {
-	port := a.ports.byID[portID]
+	port := a.ports.Port(portID)
 	return !a.enforcesPairs(port) || CoveredBy(port.AddressPairs, prefix)
 }
 
@@ -52,7 +53,7 @@ func plan(desired *Desired, actual *Actual) []step.Step {
 
 // steps converts the assessment into the steps of a plan.
 func (a *assessment) steps(desired *Desired, actual *Actual) []step.Step {
-	var remove, add []Route
+	var remove, add []neutron.Route
 	ports := map[string]*SetPairs{}
 	port := func(id string) *SetPairs {
 		if ports[id] == nil {
@@ -103,6 +104,6 @@ func sortedUnique[T comparable](items []T, compare func(T, T) int) []T {
 	return slices.Compact(items)
 }
 
-func compareRoutes(x, y Route) int {
+func compareRoutes(x, y neutron.Route) int {
 	return cmp.Or(strings.Compare(x.Destination, y.Destination), strings.Compare(x.NextHop, y.NextHop))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"underlay/internal/neutron"
 	_ "underlay/internal/testing/seeded"
 	"underlay/internal/testing/transcript"
 )
@@ -30,7 +31,7 @@ func drawModel(t *rapid.T) *model {
 		m.port(fmt.Sprintf("foreign-%d", i), "", fmt.Sprintf("10.0.0.%d", 200+i))
 	}
 	for range rapid.IntRange(0, 8).Draw(t, "routes") {
-		r := Route{
+		r := neutron.Route{
 			Destination: rapid.SampledFrom([]string{
 				"10.244.0.0/24", "10.244.1.0/24", "10.244.2.0/24", "10.244.77.0/24", "fd00:244:0:1::/64", "FD00:244:0:1:0::/64",
 				"192.168.7.0/24", "0.0.0.0/0",
@@ -43,14 +44,14 @@ func drawModel(t *rapid.T) *model {
 			continue
 		}
 		m.router.Routes = append(m.router.Routes, r)
-		if key, ok := r.parseKey(); ok && rapid.Bool().Draw(t, "in ledger") {
+		if key, ok := parseKey(r); ok && rapid.Bool().Draw(t, "in ledger") {
 			m.written[key] = true
 		}
 	}
 	for i := range m.ports {
 		for range rapid.IntRange(0, 2).Draw(t, "pairs") {
 			if m.ports[i].PortSecurity {
-				m.ports[i].AddressPairs = append(m.ports[i].AddressPairs, AddressPair{
+				m.ports[i].AddressPairs = append(m.ports[i].AddressPairs, neutron.AddressPair{
 					IPAddress:  rapid.SampledFrom([]string{"10.244.0.0/24", "10.244.77.0/24", "10.244.0.0/16", "10.0.0.250"}).Draw(t, "pair"),
 					MACAddress: rapid.SampledFrom([]string{"", "", "fa:16:3e:00:00:01"}).Draw(t, "mac"),
 				})
@@ -158,7 +159,7 @@ func TestPlan_ForeignUntouched(t *testing.T) {
 				continue
 			}
 			for _, r := range remove.Routes {
-				key, ok := r.parseKey()
+				key, ok := parseKey(r)
 				if !ok || !withinAny(key.prefix, m.cluster) {
 					t.Fatalf("removes %v, which is outside the cluster CIDRs", r)
 				}

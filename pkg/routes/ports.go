@@ -8,35 +8,6 @@ import (
 	"underlay/internal/neutron"
 )
 
-// portIndex finds ports by address and by server. It is built from one port list and is read-only afterwards.
-type portIndex struct {
-	byID      map[string]*Port
-	byDevice  map[string][]*Port
-	byAddress map[netip.Addr][]*Port
-}
-
-func indexPorts(ports []Port) *portIndex {
-	x := &portIndex{
-		byID:      make(map[string]*Port, len(ports)),
-		byDevice:  make(map[string][]*Port, len(ports)),
-		byAddress: make(map[netip.Addr][]*Port, len(ports)),
-	}
-	for i := range ports {
-		p := &ports[i]
-		x.byID[p.ID] = p
-		if p.DeviceID != "" {
-			device := strings.ToLower(p.DeviceID)
-			x.byDevice[device] = append(x.byDevice[device], p)
-		}
-		for _, fixed := range p.FixedIPs {
-			if addr, err := neutron.ParseAddr(fixed.Address); err == nil && !slices.Contains(x.byAddress[addr], p) {
-				x.byAddress[addr] = append(x.byAddress[addr], p)
-			}
-		}
-	}
-	return x
-}
-
 // routerSubnets describes the subnets that the router is attached to. Neutron accepts a next hop only on these subnets
 // (validate_routes in neutron/db/extraroute_db.py). Without a router, or during its discovery, subnets is nil and every
 // subnet is accepted.
@@ -83,7 +54,7 @@ func (s routerSubnets) reachesNextHop(hop netip.Addr) bool {
 // It returns "subnet ID" or "port ID", or "" if there is none. Neutron would accept a route for such a prefix, and the
 // route would make those addresses unreachable (https://docs.openstack.org/api-ref/network/v2/#extra-routes). A pod
 // CIDR may be an unused part of a larger subnet, because its route is more specific than the subnet's, and both work.
-func (s routerSubnets) findSubnetOrPortIn(prefix netip.Prefix, ports *portIndex) string {
+func (s routerSubnets) findSubnetOrPortIn(prefix netip.Prefix, ports *neutron.PortIndex) string {
 	found, within := "", false
 	for id, subnet := range s.subnets {
 		switch {
@@ -102,9 +73,9 @@ func (s routerSubnets) findSubnetOrPortIn(prefix netip.Prefix, ports *portIndex)
 
 // findPortIn looks for a port that has an address in the prefix on a subnet of the router. It returns "port ID", or ""
 // if there is none.
-func (s routerSubnets) findPortIn(prefix netip.Prefix, ports *portIndex) string {
+func (s routerSubnets) findPortIn(prefix netip.Prefix, ports *neutron.PortIndex) string {
 	found := ""
-	for addr, there := range ports.byAddress {
+	for addr, there := range ports.ByAddress() {
 		if !prefix.Contains(addr) {
 			continue
 		}
@@ -117,18 +88,14 @@ func (s routerSubnets) findPortIn(prefix netip.Prefix, ports *portIndex) string 
 	return found
 }
 
-// portHasAddress reports whether the port has the address on a subnet of the router, including its gateway's subnet. On
-// any other subnet, the same address belongs to an unrelated machine.
-func (s routerSubnets) portHasAddress(p *Port, addr netip.Addr) bool {
-	for _, fixed := range p.FixedIPs {
-		if !s.includesSubnet(fixed.SubnetID) && !s.external.hasGatewayOn(fixed.SubnetID) {
-			continue
-		}
-		if got, err := neutron.ParseAddr(fixed.Address); err == nil && got == addr {
-			return true
-		}
-	}
-	return false
+// isOnRouter reports whether the subnet is one of the router, including its gateway's subnet.
+func (s routerSubnets) isOnRouter(subnetID string) bool {
+	return s.includesSubnet(subnetID) || s.external.hasGatewayOn(subnetID)
+}
+
+// portHasAddress reports whether the port has the address on a subnet of the router.
+func (s routerSubnets) portHasAddress(p *neutron.Port, addr netip.Addr) bool {
+	return hasAddressOn(p, addr, s.isOnRouter)
 }
 
 // String lists the subnets for a message: "10.0.0.0/24 (subnet-id), …".

@@ -39,9 +39,3 @@ func (c *Controller) Preview(ctx context.Context) (Preview, error) {
 		Warnings: obs.desired.warnings,
 	}, nil
 }
-
-// Plan calls Preview, and returns only the steps that a reconcile would take and the pod CIDRs that would get no route.
-func (c *Controller) Plan(ctx context.Context) ([]step.Step, []Problem, error) {
-	preview, err := c.Preview(ctx)
-	return preview.Steps, preview.Problems, err
-}

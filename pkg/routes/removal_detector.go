@@ -74,7 +74,7 @@ func (s *removalDetector) observe(obs *observation) {
 		}
 	}
 	keepPair := func(portID, node string, prefix netip.Prefix) {
-		if port := obs.actual.ports.byID[portID]; obs.actual.enforcesPairs(port) {
+		if port := obs.actual.ports.Port(portID); obs.actual.enforcesPairs(port) {
 			covering, allowed := narrowestPair(port.AddressPairs, prefix)
 			keep(writeTarget{id: portID}, node, prefix, covering, allowed)
 		}

@@ -11,22 +11,23 @@ import (
 
 	"underlay/internal/advice"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/telemetry"
 )
 
 var (
 	eventPairRestored = telemetry.Event{
-		Reason: "AddressPairRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
+		Reason: "AddressPairRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired, Harm: telemetry.TrafficLoss,
 		Meaning: "Underlay restored a deleted allowed address pair. Pod traffic was dropped in the meantime.",
-		Advice:  "Check your [Terraform or Cluster API settings](../how-to/live-with-a-provisioner.md#addresspairrestored-routerestored-or-securitygrouprestored).",
+		Advice:  "Check your [Terraform or Cluster API settings](../how-to/use-a-cluster-installer.md#addresspairrestored-routerestored-or-securitygrouprestored).",
 	}
 	eventPairRemoved = telemetry.Event{
-		Reason: "AddressPairRemoved", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
+		Reason: "AddressPairRemoved", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired, Harm: telemetry.TrafficLoss,
 		Meaning: "Another client removed an allowed address pair that was wider than the node's pod CIDR, and Underlay added only the pod CIDR. Pods with other addresses are unreachable without a tunnel.",
-		Advice:  "If your network plugin assigns its own addresses, run the command in the message and set [`allow-cluster-cidr`](../how-to/keep-your-cni-plugin.md#keep-the-plugins-own-ipam).",
+		Advice:  "If your network plugin assigns its own addresses, run the command in the message and set [`--allow-cluster-cidr`](../how-to/keep-your-cni-plugin.md#keep-the-plugins-own-ipam).",
 	}
 	eventRouteRestored = telemetry.Event{
-		Reason: "RouteRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
+		Reason: "RouteRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired, Harm: telemetry.TrafficLoss,
 		Meaning: "Underlay restored a deleted route. The node's pods were unreachable in the meantime.",
 		Advice:  "Check for tools that overwrite the router's routes, and for clusters with overlapping CIDRs.",
 	}
@@ -34,7 +35,7 @@ var (
 
 // notePairsWritten records a Warning event if a write has restored address pairs that another client had removed. before
 // is the port as it was before the write.
-func (c *Controller) notePairsWritten(ctx context.Context, before Port, written pairChange) {
+func (c *Controller) notePairsWritten(ctx context.Context, before neutron.Port, written pairChange) {
 	node := c.lastObservation.Load().nodes[written.node]
 	if node == nil {
 		return

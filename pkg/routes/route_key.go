@@ -15,8 +15,8 @@ type routeKey struct {
 func (k routeKey) String() string { return k.prefix.String() + " via " + k.nextHop.String() }
 
 // route returns the route as this package writes it to a router.
-func (k routeKey) route() Route {
-	return Route{Destination: k.prefix.String(), NextHop: k.nextHop.String()}
+func (k routeKey) route() neutron.Route {
+	return neutron.Route{Destination: k.prefix.String(), NextHop: k.nextHop.String()}
 }
 
 // compare orders routes by destination, and then by next hop.
@@ -29,7 +29,7 @@ func (k routeKey) compare(other routeKey) int {
 
 // parseKey parses a route in any spelling. It returns false unless the destination is a CIDR and the next hop an
 // address.
-func (r Route) parseKey() (routeKey, bool) {
+func parseKey(r neutron.Route) (routeKey, bool) {
 	prefix, err := neutron.ParsePrefix(r.Destination)
 	if err != nil {
 		return routeKey{}, false

@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/backoff"
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/poll"
 	"underlay/internal/step"
 )
@@ -74,7 +75,7 @@ func (r *routerBatch) skipRoutesInBackoff() {
 // limitToCapacity takes the routes that exceed the router's known limit out of the batch. Before that, it makes room by
 // removing the routes of low-priority nodes, if a node with a higher priority then gets all its routes. It records no
 // event, because one was recorded when the limit was reached.
-func (r *routerBatch) limitToCapacity(router Router, competitors competingNodes) {
+func (r *routerBatch) limitToCapacity(router neutron.Router, competitors competingNodes) {
 	free, cause := r.writer.limit.freeCapacity(len(router.Routes) - len(r.remove))
 	if free >= len(r.add) {
 		return
@@ -164,9 +165,9 @@ func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 
 // nextStep returns the next write that is needed so that the router has all routes in add and none of the routes in
 // remove. It returns nil if no write is needed.
-func (r *routerBatch) nextStep(router Router, add, remove []routeKey) step.Step {
+func (r *routerBatch) nextStep(router neutron.Router, add, remove []routeKey) step.Step {
 	present := routeKeysOf(router)
-	var missing []Route
+	var missing []neutron.Route
 	for _, key := range add {
 		if !present[key] {
 			missing = append(missing, key.route())
@@ -176,9 +177,9 @@ func (r *routerBatch) nextStep(router Router, add, remove []routeKey) step.Step 
 	for _, key := range remove {
 		toRemove[key] = true
 	}
-	var stale, kept []Route
+	var stale, kept []neutron.Route
 	for _, route := range router.Routes {
-		if key, ok := route.parseKey(); ok && toRemove[key] {
+		if key, ok := parseKey(route); ok && toRemove[key] {
 			stale = append(stale, route)
 		} else {
 			kept = append(kept, route)
@@ -204,7 +205,7 @@ func (r *routerBatch) fail(routes []routeKey, err error) {
 }
 
 // call makes the step's one API call.
-func (w *routerWriter) call(ctx context.Context, s step.Step) (Router, error) {
+func (w *routerWriter) call(ctx context.Context, s step.Step) (neutron.Router, error) {
 	switch s := s.(type) {
 	case AddRoutes:
 		return w.api.AddRoutes(ctx, s.RouterID, s.Routes)
@@ -213,7 +214,7 @@ func (w *routerWriter) call(ctx context.Context, s step.Step) (Router, error) {
 	case ReplaceRoutes:
 		return w.api.SetRoutes(ctx, s.RouterID, s.Revision, s.Routes)
 	default:
-		return Router{}, fmt.Errorf("apply step %v: not a route change", s)
+		return neutron.Router{}, fmt.Errorf("apply step %v: not a route change", s)
 	}
 }
 

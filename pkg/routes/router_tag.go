@@ -14,6 +14,7 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/poll"
 )
@@ -27,19 +28,12 @@ const (
 	maxTagsOfOtherClusters = 10
 )
 
-// tagAPI is an optional part of Cloud. Without it, the router is not tagged.
-type tagAPI interface {
-	AddRouterTag(ctx context.Context, routerID, tag string) error
-	RemoveRouterTag(ctx context.Context, routerID, tag string) error
-	ServerDeleted(ctx context.Context, id string) (bool, error)
-}
-
 // routerTagger adds the cluster's owner.RouterTag to the router. The command underlay cleanup uses the tag to identify
 // the cluster's routes. It replaces the tag only when the server that the tag names is no longer a node. A tag that
 // someone else removes is not added again until the process restarts, so that routerTagger does not compete with a tool
 // that replaces all tags.
 type routerTagger struct {
-	api          tagAPI
+	api          Cloud
 	routerWriter *routerWriter
 	clusterID    func(context.Context) (string, error)
 
@@ -120,7 +114,7 @@ func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 
 // write removes the outdated tags, and adds the desired tag if it is missing. It removes first, because the router may
 // already have as many tags as Neutron allows.
-func (t *routerTagger) write(ctx context.Context, router Router, desired owner.RouterTag, outdated []owner.RouterTag) error {
+func (t *routerTagger) write(ctx context.Context, router neutron.Router, desired owner.RouterTag, outdated []owner.RouterTag) error {
 	missing := !slices.Contains(router.Tags, desired.String())
 	if !missing && len(outdated) == 0 {
 		return nil
@@ -146,7 +140,7 @@ func (t *routerTagger) write(ctx context.Context, router Router, desired owner.R
 // prune removes the tags of other clusters that name a deleted server, if there are more than maxTagsOfOtherClusters
 // tags of other clusters. Such a tag no longer identifies any route. Errors are ignored, because the next cluster that
 // tags the router tries again.
-func (t *routerTagger) prune(ctx context.Context, router Router) {
+func (t *routerTagger) prune(ctx context.Context, router neutron.Router) {
 	others := lists.Filter(owner.RouterTags(router.Tags), func(tag owner.RouterTag) bool { return tag.Cluster != t.cachedClusterID })
 	if len(others) <= maxTagsOfOtherClusters {
 		return
@@ -161,11 +155,11 @@ func (t *routerTagger) prune(ctx context.Context, router Router) {
 // nodesByServerID returns the nodes that need routes, by the IDs of their servers. newest is the server of the newest
 // node that has a route on the router, or "". The router's tag names the newest server, because a rolling replacement
 // of the nodes removes that server last.
-func (obs *observation) nodesByServerID(router Router) (nodes map[string]*v1.Node, newest string) {
+func (obs *observation) nodesByServerID(router neutron.Router) (nodes map[string]*v1.Node, newest string) {
 	nodes = make(map[string]*v1.Node, len(obs.nodes))
 	present := routeKeysOf(router)
 	for _, route := range obs.desired.Wants {
-		port, node := obs.actual.ports.byID[route.PortID], obs.nodes[route.Node]
+		port, node := obs.actual.ports.Port(route.PortID), obs.nodes[route.Node]
 		if port == nil || port.DeviceID == "" {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/batch"
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 )
 
@@ -45,7 +46,7 @@ type routerWriter struct {
 
 	mu                 sync.Mutex
 	id                 string
-	router             Router // as last seen
+	router             neutron.Router // as last seen
 	updatedAt          time.Time
 	cacheValid         bool // true if the field router holds a copy of the router with this id
 	writeStartsAndEnds int  // counts the starts and ends of writes, to detect a read that overlaps one
@@ -66,7 +67,7 @@ type routerHooks struct {
 	// onLimitReached is called with the routes that did not fit within the router's limit.
 	onLimitReached func(ctx context.Context, err *LimitError, refused []routeKey)
 	// countRoutes counts this cluster's routes on the router, and the routes that the cluster needs.
-	countRoutes func(router Router) (own, desired int)
+	countRoutes func(router neutron.Router) (own, desired int)
 	// beforeRemove is called before a route is removed. afterWrite is called with the routes that a batch has added.
 	beforeRemove func(from writeTarget)
 	afterWrite   func(ctx context.Context, routerID string, added []routeKey)
@@ -83,13 +84,13 @@ func (w *routerWriter) setRouter(id string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.id != id {
-		w.id, w.router, w.cacheValid = id, Router{}, false
+		w.id, w.router, w.cacheValid = id, neutron.Router{}, false
 		w.limit.clear()
 	}
 }
 
 // read reads the router with one API call, and updates the cache.
-func (w *routerWriter) read(ctx context.Context) (Router, error) {
+func (w *routerWriter) read(ctx context.Context) (neutron.Router, error) {
 	w.mu.Lock()
 	id, writes := w.id, w.writeStartsAndEnds
 	w.mu.Unlock()
@@ -100,7 +101,7 @@ func (w *routerWriter) read(ctx context.Context) (Router, error) {
 		w.cacheValid = false
 	}
 	if err != nil {
-		return Router{}, err
+		return neutron.Router{}, err
 	}
 	if w.cacheValid && w.writeStartsAndEnds != writes && router.Revision < w.router.Revision {
 		return w.router, nil // a concurrent write has returned a newer revision
@@ -117,7 +118,7 @@ func (w *routerWriter) cacheIsYoungerThan(age time.Duration) bool {
 }
 
 // cachedRouter returns the cached router, and reads the router if none is cached.
-func (w *routerWriter) cachedRouter(ctx context.Context) (Router, error) {
+func (w *routerWriter) cachedRouter(ctx context.Context) (neutron.Router, error) {
 	w.mu.Lock()
 	router, known := w.router, w.cacheValid
 	w.mu.Unlock()
@@ -240,10 +241,10 @@ func (w *routerWriter) apply(ctx context.Context, s step.Step) error {
 	return err
 }
 
-func routeKeysOf(router Router) map[routeKey]bool {
+func routeKeysOf(router neutron.Router) map[routeKey]bool {
 	keys := make(map[routeKey]bool, len(router.Routes))
 	for _, r := range router.Routes {
-		if key, ok := r.parseKey(); ok {
+		if key, ok := parseKey(r); ok {
 			keys[key] = true
 		}
 	}

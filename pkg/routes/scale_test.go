@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/neutron"
 )
 
 // settledSight is an observation of n nodes with both families whose routes and
@@ -20,15 +22,15 @@ func settledSight(n int) *snapshot {
 		m.node(name, addresses, cidrs)
 		port := m.port("port-"+name, "server-"+name, addresses...)
 		for f, cidr := range cidrs {
-			key, _ := Route{cidr, addresses[f]}.parseKey()
+			key, _ := parseKey(neutron.Route{Destination: cidr, NextHop: addresses[f]})
 			m.router.Routes = append(m.router.Routes, key.route())
 			m.written[key] = true
-			port.AddressPairs = append(port.AddressPairs, AddressPair{IPAddress: key.prefix.String()})
+			port.AddressPairs = append(port.AddressPairs, neutron.AddressPair{IPAddress: key.prefix.String()})
 		}
 	}
 	return &snapshot{
 		nodes: m.nodes, features: m.features, ledger: ledgerEntries{routes: m.written},
-		ports: indexPorts(m.ports), attached: newRouterSubnets(m.interfaces), router: m.router,
+		ports: neutron.IndexPorts(m.ports), attached: newRouterSubnets(m.interfaces), router: m.router,
 	}
 }
 
@@ -38,13 +40,10 @@ func BenchmarkListRoutes(b *testing.B) {
 	for _, n := range []int{1000, 5000} {
 		b.Run(fmt.Sprintf("%d nodes", n), func(b *testing.B) {
 			s, ranges := settledSight(n), newModel().cluster
-			ports := make([]Port, 0, n)
-			for _, port := range s.ports.byID {
-				ports = append(ports, *port)
-			}
+			ports := s.ports.All
 			b.ReportAllocs()
 			for b.Loop() {
-				s.ports = indexPorts(ports)
+				s.ports = neutron.IndexPorts(ports)
 				if got := len(s.toObservation(ranges).frameworkRoutes()); got != 2*n {
 					b.Fatalf("listed %d routes, want %d", got, 2*n)
 				}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/neutron"
 	"underlay/internal/testing/transcript"
 )
 
@@ -44,20 +45,20 @@ func (m *model) answer(t *testing.T, words []string, _ string) string {
 	case "leave":
 		m.leave(arg(1), len(words) > 2)
 	case "lose":
-		m.ports = slices.DeleteFunc(m.ports, func(p Port) bool { return p.ID == "port-"+arg(1) })
+		m.ports = slices.DeleteFunc(m.ports, func(p neutron.Port) bool { return p.ID == "port-"+arg(1) })
 	case "move":
 		p := m.find("port-" + arg(1))
 		p.FixedIPs = nil
 		for _, addr := range strings.Split(arg(2), ",") {
-			p.FixedIPs = append(p.FixedIPs, FixedIP{SubnetID: m.subnetOf(addr), Address: addr})
+			p.FixedIPs = append(p.FixedIPs, neutron.FixedIP{SubnetID: m.subnetOf(addr), Address: addr})
 		}
 	case "port":
 		m.port("port-"+arg(1), "", arg(2))
 	case "route":
-		m.router.Routes = append(m.router.Routes, Route{Destination: arg(1), NextHop: arg(2)})
+		m.router.Routes = append(m.router.Routes, neutron.Route{Destination: arg(1), NextHop: arg(2)})
 	case "pair":
 		p := m.find("port-" + arg(1))
-		p.AddressPairs = append(p.AddressPairs, AddressPair{IPAddress: arg(2)})
+		p.AddressPairs = append(p.AddressPairs, neutron.AddressPair{IPAddress: arg(2)})
 	case "security":
 		m.find("port-" + arg(1)).PortSecurity = false
 	case "forget":
@@ -107,11 +108,11 @@ func (m *model) leave(name string, withServer bool) {
 		}
 	}
 	if withServer {
-		m.ports = slices.DeleteFunc(m.ports, func(p Port) bool { return p.ID == "port-"+name })
+		m.ports = slices.DeleteFunc(m.ports, func(p neutron.Port) bool { return p.ID == "port-"+name })
 	}
 }
 
-func (m *model) find(id string) *Port {
+func (m *model) find(id string) *neutron.Port {
 	for i := range m.ports {
 		if m.ports[i].ID == id {
 			return &m.ports[i]

@@ -5,19 +5,20 @@ import (
 	"strings"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 )
 
 // RemoveRoutes removes routes from the router. Each route must be spelled exactly as Neutron has it.
 type RemoveRoutes struct {
 	RouterID string
-	Routes   []Route
+	Routes   []neutron.Route
 }
 
 // AddRoutes puts routes on the router.
 type AddRoutes struct {
 	RouterID string
-	Routes   []Route
+	Routes   []neutron.Route
 }
 
 // ReplaceRoutes replaces all routes of the router, for clouds that cannot add and remove single routes. It succeeds only
@@ -25,7 +26,7 @@ type AddRoutes struct {
 type ReplaceRoutes struct {
 	RouterID string
 	Revision int
-	Routes   []Route
+	Routes   []neutron.Route
 	// Added and Removed are the numbers of routes that the router gains and loses by this step.
 	Added, Removed int
 }
@@ -68,6 +69,6 @@ func (s SetPairs) String() string {
 }
 
 // routeList formats routes for messages; a long list is truncated.
-func routeList(routes []Route) string {
-	return strings.Join(lists.Abridged(lists.Map(routes, func(r Route) string { return r.Destination + " via " + r.NextHop }), 10), ", ")
+func routeList(routes []neutron.Route) string {
+	return strings.Join(lists.Abridged(lists.Map(routes, func(r neutron.Route) string { return r.Destination + " via " + r.NextHop }), 10), ", ")
 }

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"underlay/internal/podcidr"
+	"underlay/internal/neutron"
 )
 
 // These errors say why a pod CIDR gets no route. routeDespiteProblem checks for them, because it has its own rule for
@@ -18,9 +18,9 @@ var (
 )
 
 // mayBePodCIDR reports whether the prefix may be a pod CIDR of this cluster: it is inside --cluster-cidr, or in the
-// same address block (podcidr.Pool) as a pod CIDR whose route works.
+// same address block (neutron.PodCIDRPool) as a pod CIDR whose route works.
 func (d *Desired) mayBePodCIDR(prefix netip.Prefix) bool {
-	return withinAny(prefix, d.ClusterCIDRs) || d.pools[podcidr.PoolOf(prefix)]
+	return withinAny(prefix, d.ClusterCIDRs) || d.pools[neutron.PoolOf(prefix)]
 }
 
 // keepWorkingRoutes adjusts the result of buildDesired so that no working route is removed. The rules of buildDesired are
@@ -51,18 +51,18 @@ func (d *Desired) keepWorkingRoutes(actual *Actual) {
 	d.sortByNode()
 }
 
-// findPools records the address block (podcidr.Pool) of each pod CIDR that has a working route, or that has an entry in
+// findPools records the address block (neutron.PodCIDRPool) of each pod CIDR that has a working route, or that has an entry in
 // the ledger.
 func (d *Desired) findPools(existing existingRoutes) {
-	d.pools = map[podcidr.Pool]bool{}
+	d.pools = map[neutron.PodCIDRPool]bool{}
 	for _, candidates := range d.candidates {
 		if slices.ContainsFunc(candidates, existing.works) {
-			d.pools[podcidr.PoolOf(candidates[0].Prefix)] = true
+			d.pools[neutron.PoolOf(candidates[0].Prefix)] = true
 		}
 	}
 	for key := range existing.Written {
 		if d.PodCIDRs[key.prefix] != "" {
-			d.pools[podcidr.PoolOf(key.prefix)] = true
+			d.pools[neutron.PoolOf(key.prefix)] = true
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 const probeTimeout = 5 * time.Second
 
-// health serves GET /healthz, by a Probe over the driver's own socket, and GET /metrics.
+// health returns the handler for GET /metrics and GET /healthz. The latter calls Probe over the driver's own socket.
 func health(conn grpc.ClientConnInterface) http.Handler {
 	probe := csi.NewIdentityClient(conn)
 	mux := http.NewServeMux()

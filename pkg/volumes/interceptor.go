@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/csimetrics"
+	"underlay/pkg/volumes/csimetrics"
 )
 
 // frequentCalls are the calls that sidecars and the kubelet repeat all the time.
@@ -30,7 +30,7 @@ func logCalls(ctx context.Context, request any, info *grpc.UnaryServerInfo, next
 	log.V(5).Info("Called", "rpc", method, "request", loggedRequest{request})
 	started := time.Now()
 	answer, err := recoverPanic(klog.NewContext(ctx, log), method, request, next)
-	err = forEvent(withCode(err))
+	err = sanitizeForEvent(withCode(err))
 	took := time.Since(started)
 	csimetrics.ObserveCall(method, err, took)
 	values := []any{"rpc", method, "code", status.Code(err).String(), "took", took.Round(time.Millisecond)}
@@ -58,7 +58,7 @@ func recoverPanic(ctx context.Context, method string, request any, next grpc.Una
 	return next(ctx, request)
 }
 
-// withCode adds a code to an error that has none. It is never a final one.
+// withCode adds a gRPC code to an error that has none. It always chooses a code after which the sidecars retry.
 func withCode(err error) error {
 	if err == nil {
 		return nil

@@ -14,7 +14,8 @@ import (
 // the CSIDriver object has tokenRequests.
 const accountTokens = "csi.storage.k8s.io/serviceAccount.tokens"
 
-// loggedRequest is a request as the log shows it. protosanitizer only knows the fields that the spec marks as secret.
+// loggedRequest formats a request for the log. It masks more than protosanitizer, which knows only the fields that the
+// CSI specification marks as secret.
 type loggedRequest struct{ request any }
 
 // String returns the request without secrets, values of mount options and tokens.
@@ -44,8 +45,9 @@ func (l loggedRequest) String() string {
 	return protosanitizer.StripSecrets(request).String()
 }
 
-// forEvent returns a gRPC error with a message that is fit for the event that a sidecar or the kubelet makes of it.
-func forEvent(err error) error {
+// sanitizeForEvent cleans up the message of a gRPC error with text.Message, because the sidecars and the kubelet copy it into
+// events.
+func sanitizeForEvent(err error) error {
 	if err == nil {
 		return nil
 	}

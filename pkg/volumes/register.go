@@ -11,6 +11,7 @@ import (
 	"k8s.io/klog/v2"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
+	"underlay/internal/advice"
 	"underlay/pkg/volumes/block"
 )
 
@@ -24,7 +25,7 @@ type Registration struct {
 	Path string
 }
 
-// errRefused ends the process; the next one registers again.
+// errRefused makes the process exit, so that it registers again after its restart.
 var errRefused = errors.New("the kubelet refused the registration")
 
 // registrar implements registration.RegistrationServer.
@@ -53,7 +54,9 @@ func (r *registrar) NotifyRegistrationStatus(ctx context.Context, s *registratio
 	err := fmt.Errorf("%w: %s", errRefused, s.GetError())
 	// pkg/volume/csi/nodeinfomanager of Kubernetes.
 	if strings.Contains(s.GetError(), "topology value collision") {
-		err = fmt.Errorf("%w; if the driver's value is right, remove the old one: `kubectl label node NODE KEY-`", err)
+		relabel := advice.Deletes("kubectl label node NODE KEY-", "new Pods that require the old value no longer fit this node", block.ManualMount).
+			Requires("# if the driver's value is right, remove the old one")
+		err = fmt.Errorf("%w; %s", err, relabel.Clause(advice.Target{Fails: true})) // no Pod of this node can mount a volume
 	}
 	select {
 	case r.refused <- err:

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/csimetrics"
+	"underlay/pkg/volumes/csimetrics"
 )
 
 // Options configure Serve.
@@ -23,11 +23,11 @@ type Options struct {
 	Version string
 	// Topology is true if volumes and nodes have availability zones.
 	Topology bool
-	// The services of this process; nil is not served.
+	// The CSI services of this process. A service that is nil is not served.
 	Controller csi.ControllerServer
 	Groups     csi.GroupControllerServer
 	Node       csi.NodeServer
-	// Register registers the driver with the kubelet; nil leaves that to a sidecar.
+	// Register has the paths for registering the driver with the kubelet. If it is nil, a sidecar has to do that.
 	Register *Registration
 	// HTTP is the address of /healthz and /metrics, e.g. ":9808"; "" is none.
 	HTTP string
@@ -37,9 +37,8 @@ type Options struct {
 // 30 s that a Pod gets by default.
 const stopTimeout = 20 * time.Second
 
-// Serve serves until ctx ends, then lets calls in progress finish. It returns early if a socket
-// cannot be served or the kubelet refuses the driver. Once the driver answers on its socket, /healthz
-// takes connections too.
+// Serve serves until ctx ends, and then lets calls in progress finish. It returns early if a socket cannot be served or
+// the kubelet refuses the driver. /healthz accepts connections by the time the driver responds on its socket.
 func Serve(ctx context.Context, o Options) error {
 	csimetrics.Register()
 	path, err := SocketPath(o.Endpoint)

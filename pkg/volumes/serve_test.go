@@ -24,10 +24,10 @@ import (
 	"k8s.io/klog/v2"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
-	"underlay/internal/csimetrics"
 	"underlay/internal/testing/porttest"
 	"underlay/internal/testing/skip"
 	"underlay/pkg/volumes"
+	"underlay/pkg/volumes/csimetrics"
 )
 
 // fickle answers NodeStageVolume as the volume's id says.
@@ -264,7 +264,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	}
 	new(csimetrics.Failures).Set("delete 1", "DeleteVolume", "volume 1", true)
 	_, body := get("/metrics")
-	for _, m := range volumes.Metrics() {
+	for _, m := range csimetrics.Metrics() {
 		if !strings.Contains(body, "# HELP "+m.Name) {
 			t.Errorf("%s is not served", m.Name)
 		}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"underlay/internal/gocommand"
+	"underlay/sandbox/gocommand"
 )
 
 // ControllerName is the product's binary.

@@ -17,8 +17,8 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"underlay/internal/localport"
 	kube "underlay/sandbox/kubernetes"
+	"underlay/sandbox/localport"
 	simulator "underlay/sandbox/openstack"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	discovery "k8s.io/api/discovery/v1"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 )

@@ -19,9 +19,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/cli/report"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
-	"underlay/internal/tool/report"
 	kube "underlay/sandbox/kubernetes"
 )
 

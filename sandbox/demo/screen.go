@@ -8,7 +8,7 @@ import (
 
 	"github.com/fatih/color"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 	sandbox "underlay/sandbox/cluster"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 )
 
 // What the demo says fits a terminal of 80 columns, and is whole where nobody

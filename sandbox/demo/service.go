@@ -15,7 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 )

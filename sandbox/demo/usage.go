@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 )

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"underlay/internal/gocommand"
+	"underlay/sandbox/gocommand"
 )
 
 // Binaries are executables by program name.

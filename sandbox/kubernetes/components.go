@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"underlay/internal/localport"
+	"underlay/sandbox/localport"
 )
 
 // startOrder is also the reverse of the order in which Stop goes.

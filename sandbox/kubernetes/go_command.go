@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"underlay/internal/gocommand"
+	"underlay/sandbox/gocommand"
 )
 
 // goCommand runs the go command in a module's folder and turns what it prints

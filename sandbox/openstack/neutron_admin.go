@@ -86,6 +86,14 @@ func (c *Cloud) AttachSubnet(routerID, subnetID string) {
 	})
 }
 
+// SetRouterEnabled sets a router's admin_state_up.
+func (c *Cloud) SetRouterEnabled(routerID string, enabled bool) {
+	changed(c, routerID, routersOf, func(_ *neutron, v *router) error {
+		v.AdminUp = enabled
+		return nil
+	})
+}
+
 // DetachSubnet takes a router's interface on a subnet away, even if routes need it.
 func (c *Cloud) DetachSubnet(routerID, subnetID string) {
 	changed(c, routerID, routersOf, func(n *neutron, v *router) error {

@@ -84,6 +84,10 @@ func (n *nova) evacuate(r *request, s *server, raw json.RawMessage) response {
 	case s.outage == nil:
 		return novaError(http.StatusBadRequest, "Compute service of "+s.Host+" is still in use.")
 	}
+	if slices.ContainsFunc(s.volumes, (*serverVolume).blocksEvacuation) { // the new host fails after the response
+		n.setStatus(s, "ERROR")
+		return response{Status: http.StatusOK}
+	}
 	status := "ACTIVE"
 	if r.since(95) || s.status() == "SHUTOFF" {
 		status = "SHUTOFF"
@@ -92,6 +96,12 @@ func (n *nova) evacuate(r *request, s *server, raw json.RawMessage) response {
 	s.Host += "-spare"
 	n.setStatus(s, status)
 	return response{Status: http.StatusOK}
+}
+
+// blocksEvacuation reports whether Cinder refuses to reserve the volume for its server again (nova/compute/manager.py,
+// detach_block_devices; cinder/volume/api.py, _attachment_reserve).
+func (v *serverVolume) blocksEvacuation() bool {
+	return v.volume.Status != cinderInUse && v.volume.Status != cinderReserved
 }
 
 // hostTimeout is the response to a call that waits for a compute host that is down (nova/api/openstack/wsgi.py,

@@ -59,3 +59,21 @@ func TestComputeServiceDown_GuestOutlivesDeletion(t *testing.T) {
 		}
 	})
 }
+
+func TestDetach_FailsForUnfinishedAttachment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStorage(t, simulator.Options{})
+		node, volume := s.AddServer(simulator.ServerSpec{Name: "node"}).ID, s.AddVolume(simulator.VolumeSpec{})
+		path := "/servers/" + node + "/os-volume_attachments"
+		s.SetVolumePace(simulator.VolumePace{Attach: 1000 * time.Hour})
+		s.want(s.nova("POST", path, `{"volumeAttachment":{"volumeId":"`+volume+`"}}`), 200)
+		s.SetComputeServiceDown(node, true)
+		s.SetComputeServiceDown(node, false)
+		s.SetVolumeStatus(volume, "in-use")
+		s.want(s.nova("DELETE", path+"/"+volume, ""), 202)
+		time.Sleep(time.Minute)
+		if s.want(s.nova("GET", path+"/"+volume, ""), 200); s.status(volume) != "in-use" {
+			t.Errorf("the volume is %s", s.status(volume))
+		}
+	})
+}

@@ -319,7 +319,10 @@ func (n *nova) detachVolume(r *request, s *server) response {
 		pace, v.ejectRequested = guestPatience, true
 	}
 	c.later(v.attachment, s.lockVolumes(c.now(), pace)+pace, func() {
-		if _, failed := c.fails(DetachVolume); failed || s.stalled {
+		// Without the connection_info of a completed attachment, libvirt's driver raises VolumeDriverNotFound
+		// (nova/virt/libvirt/driver.py, _get_volume_driver; nova/virt/block_device.py, driver_detach).
+		neverCompleted := v.attachment.attachedAt.IsZero()
+		if _, failed := c.fails(DetachVolume); failed || s.stalled || neverCompleted {
 			c.transitionTo(v.volume, cinderInUse)
 			return
 		}

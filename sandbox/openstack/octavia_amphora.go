@@ -57,7 +57,7 @@ func (c *Cloud) ServedLoadBalancer(id string) LoadBalancerState {
 // asServed is a copy of the load balancer as serve has last seen it.
 func (b *loadBalancer) asServed() *loadBalancer {
 	copied := *b
-	copied.listeners, copied.pools = nil, nil
+	copied.listeners, copied.pools, copied.lastReport = nil, nil, nil
 	if b.dead {
 		return &copied
 	}
@@ -97,6 +97,7 @@ func (o *octavia) takes(b *loadBalancer) bool {
 
 // serve puts the configuration that the API shows into effect.
 func (o *octavia) serve(b *loadBalancer, at time.Time) {
+	b.checkHeartbeatSize()
 	for _, v := range b.parts() {
 		v.base().served = v.base().values
 	}
@@ -120,7 +121,7 @@ func (o *octavia) serve(b *loadBalancer, at time.Time) {
 
 // serveNothing is a new amphora that has refused its first configuration.
 func (b *loadBalancer) serveNothing() {
-	b.servedListeners, b.servedPools = nil, nil
+	b.servedListeners, b.servedPools, b.lastReport = nil, nil, nil
 	for _, v := range b.parts() {
 		v.base().served = nil
 	}

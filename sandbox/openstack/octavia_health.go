@@ -32,6 +32,8 @@ func (b *loadBalancer) operating() string {
 	switch {
 	case b.reported != "":
 		return b.reported
+	case b.oversized():
+		return b.lastReported(b.ID)
 	case !b.live || b.values["admin_state_up"] != true:
 		return lbOffline
 	}
@@ -49,6 +51,8 @@ func (b *loadBalancer) operating() string {
 
 func (l *lbListener) operating() string {
 	switch {
+	case l.lb.oversized():
+		return l.lb.lastReported(l.ID)
 	case !l.lb.live || l.pending() || l.values["admin_state_up"] != true, l.served == nil && l.lb.dead:
 		return lbOffline
 	case l.served == nil: // the heartbeat lacks it
@@ -59,6 +63,9 @@ func (l *lbListener) operating() string {
 
 // operating: a pool without members works; one that no listener uses is not there.
 func (p *lbPool) operating() string {
+	if p.lb.oversized() {
+		return p.lb.lastReported(p.ID)
+	}
 	if !p.lb.live || p.pending() || p.served == nil || p.values["admin_state_up"] != true || !p.used() {
 		return lbOffline
 	}
@@ -93,6 +100,8 @@ func (m *lbMember) operating() string {
 		return m.reported
 	case !monitored && m.values["admin_state_up"] == true:
 		return lbNoMonitor
+	case m.pool.lb.oversized():
+		return m.pool.lb.lastReported(m.ID)
 	case !m.pool.lb.live || m.pending() || m.served == nil || m.values["admin_state_up"] != true || !m.pool.used():
 		return lbOffline
 	case m.down:

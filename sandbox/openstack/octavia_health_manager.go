@@ -23,8 +23,8 @@ type healthManager struct {
 // seconds, and waits while the load balancer is PENDING. It skips an amphora that is in ERROR: after a failed
 // failover, and after adding or removing members has failed.
 //
-// Heartbeats end with KillAmphora and StopAmphoraHeartbeats. They are ignored if the amphora has another number of
-// listeners than the API shows, for example after a POST of a listener has failed.
+// Heartbeats end with KillAmphora and StopAmphoraHeartbeats, and when they get too large (see HeartbeatFits). They are
+// ignored if the amphora has another number of listeners than the API shows, for example after a POST of a listener has failed.
 func (c *Cloud) StartHealthManager() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +59,7 @@ func (o *octavia) watchHeartbeats(b *loadBalancer, since, now time.Time) {
 
 // heartbeatsAccepted follows _update_health in octavia/amphorae/drivers/health/heartbeat_udp.py.
 func (b *loadBalancer) heartbeatsAccepted() bool {
-	if b.dead || b.traffic.silent {
+	if b.heartbeatsLost() {
 		return false
 	}
 	if b.locked() || !b.values.on("admin_state_up") {

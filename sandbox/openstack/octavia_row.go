@@ -81,7 +81,9 @@ type loadBalancer struct {
 	isolated bool
 	// staleAt is when the health manager will consider its amphora failed; zero while it accepts its heartbeats.
 	staleAt time.Time
-	traffic lbTraffic
+	// lastReport has the operating statuses by ID while its heartbeats are too large to send, and is nil otherwise.
+	lastReport map[string]string
+	traffic    lbTraffic
 	// servedListeners and servedPools are those in effect; see serve.
 	servedListeners []*lbListener
 	servedPools     []*lbPool

@@ -124,6 +124,7 @@ func (o *octavia) finishFailover(b *loadBalancer, at time.Time) {
 		v.base().Provisioning = lbPendingUpdate
 	}
 	b.unreachable, b.dead, b.isolated = false, false, b.change.isolates
+	b.staleAt = time.Time{}
 	b.restartChecks()
 	b.traffic.open, b.traffic.silent, b.traffic.unallocated = 0, false, false
 	o.activate(b, at)

@@ -41,7 +41,7 @@ func (c *Cloud) StopAmphoraHeartbeats(loadBalancerID string) {
 // or adding or removing members has failed, the statistics show 0 even if the amphora still forwards.
 func (c *Cloud) SetLoadBalancerOpenConnections(id string, connections int) {
 	lbReported(c, id, func(b *loadBalancer) {
-		if !b.dead && !b.traffic.silent && b.provider != providerOVN {
+		if !b.heartbeatsLost() && b.provider != providerOVN {
 			b.traffic.open = connections
 		}
 	})
@@ -64,8 +64,8 @@ func (b *loadBalancer) countConnections() int {
 	}
 	passed := time.Since(t.counted).Truncate(lbHeartbeat)
 	t.counted = t.counted.Add(passed)
-	serves := !b.dead && len(b.servedListeners) > 0 && b.operating() != lbOffline
-	if serves && !t.idle && !t.silent && b.provider != providerOVN {
+	serves := !b.heartbeatsLost() && len(b.servedListeners) > 0 && b.operating() != lbOffline
+	if serves && !t.idle && b.provider != providerOVN {
 		t.connections += int(passed / lbHeartbeat)
 	}
 	return t.connections

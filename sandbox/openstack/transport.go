@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"strconv"
 	"strings"
 )
@@ -80,6 +81,9 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if answer.dropped {
 		return nil, errDropped
+	}
+	if trace := httptrace.ContextClientTrace(r.Context()); trace != nil && trace.GotFirstResponseByte != nil {
+		trace.GotFirstResponseByte() // as net/http does
 	}
 	return answer.response(r), nil
 }

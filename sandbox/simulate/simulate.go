@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 	simulator "underlay/sandbox/openstack"
 )
 

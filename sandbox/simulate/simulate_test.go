@@ -23,7 +23,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/routers"
 	"sigs.k8s.io/yaml"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 	underlay "underlay/pkg/config"
 	simulator "underlay/sandbox/openstack"
 )

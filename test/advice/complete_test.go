@@ -14,22 +14,17 @@ const onRealAPI = "TestExplain_FixEndsOutage" // runs the real clients in a shel
 
 // otherRows have the commands that TestAdvice_EndsProblem does not follow.
 var otherRows = []row{
-	{name: "load balancer or one of its parts in ERROR", followedBy: onRealAPI, steps: []string{
-		"loadbalancer failover", "loadbalancer delete --cascade", "listener delete", "pool delete", "healthmonitor delete", "member delete",
-	}},
-	{name: "subnet that overlaps a pod CIDR", followedBy: onRealAPI, steps: []string{"router remove subnet"}},
+	{name: "deleted VIP port", followedBy: onRealAPI, steps: []string{"loadbalancer failover", "loadbalancer delete --cascade"}},
 	{name: "wrong route", followedBy: onRealAPI, steps: []string{"router unset --route"}},
 	{name: "port that is DOWN", followedBy: onRealAPI, steps: []string{"server reboot --hard"}},
-	{name: "node without a provider ID", followedBy: onRealAPI, steps: []string{"uninitialized=true:NoSchedule"}},
-	{name: "corrected cloud.conf", followedBy: onRealAPI, steps: []string{"rollout restart %s"}},
 	{name: "stale route on an HA router", followedBy: "TestVerify_L3Agent_HA", steps: []string{"ip route flush", "router set --disable"}},
+	{name: "flannel with direct routing", steps: []string{"rollout restart %s"},
+		notFollowed: "The simulator has no flannel. The step is part of turning the tunnel off, and is shown only when that loses no traffic."},
 	{name: "migration by Helm that is undone", followedBy: "TestHelm_AnyOrder", steps: []string{"helm rollback"}},
 	{name: "PVC deleted after a handover", followedBy: "TestVolume_ClaimDeletedAfterTheMove", steps: []string{"kubectl delete pv %s"}},
+	{name: "pending PVC in the way of a handover", steps: []string{"kubectl delete pvc -n"},
+		notFollowed: "The PVC has no PersistentVolume, so no pod runs with it."},
 	{name: "disk with data that is not needed", followedBy: "TestMarker_AdviceWorks", steps: []string{"blkdiscard --zeroout"}},
-	{name: "disk with several signatures", steps: []string{"wipefs --backup"},
-		notFollowed: "The simulator has no disk contents. The volume is not mounted, and the advice begins with a snapshot."},
-	{name: "kube-proxy with strictARP", steps: []string{"rollout restart daemonset kube-proxy"},
-		notFollowed: "The simulator has no kube-proxy. A restart leaves its rules in the kernel, so connections continue."},
 	{name: "node label that differs from the driver's topology", steps: []string{"label node NODE KEY-"},
 		notFollowed: "Only a real kubelet refuses the registration. Running pods do not depend on the label, and the kubelet sets it again."},
 }
@@ -38,7 +33,7 @@ var otherRows = []row{
 // message.
 func TestAdvice_EveryCommandHasRow(t *testing.T) {
 	found := 0
-	readSources(t, []string{"pkg", "internal", "cmd", "charts", "manifests/monitoring"}, func(path, text string) {
+	readSources(t, []string{"cli", "pkg", "internal", "cmd", "charts", "manifests/monitoring"}, func(path, text string) {
 		if strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, ".md") || strings.Contains(path, "internal/testing/") {
 			return
 		}
@@ -65,7 +60,7 @@ var (
 
 func TestAdvice_NamedTestsExist(t *testing.T) {
 	missing := slices.DeleteFunc(slices.Clone(otherRows), func(r row) bool { return r.notFollowed != "" })
-	readSources(t, []string{"pkg", "test"}, func(_, text string) {
+	readSources(t, []string{"cli", "pkg", "test"}, func(_, text string) {
 		missing = slices.DeleteFunc(missing, func(r row) bool { return strings.Contains(text, "\nfunc "+r.followedBy+"(") })
 	})
 	for _, r := range missing {

@@ -6,10 +6,7 @@ import (
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/internal/testing/kubetest"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
 	simulator "underlay/sandbox/openstack"
@@ -17,10 +14,20 @@ import (
 
 // The rows for the errors of the CSI driver.
 
-var rebootDrained = []string{"drain the node", "server reboot --hard"}
+const drainTheNode = "drain the server's node"
+
+var (
+	rebootDrained = []string{drainTheNode, "server reboot --hard"}
+	// forgetAttachment needs two messages: Cinder forgets the attachment first, and then Nova.
+	forgetAttachment = append([]string{"volume set --state available --detached"}, rebootDrained...)
+)
 
 var attachmentRows = []row{
 	{name: "mapping without attachment, detach", steps: rebootDrained, create: func(w *world) problem {
+		w.leaveMapping()
+		return w.blockedMove()
+	}},
+	{name: "mapping without attachment, no pod waits", says: "#nova-still-lists-the-volume", create: func(w *world) problem {
 		w.leaveMapping()
 		return w.blocked(w.unpublish(w.first))
 	}},
@@ -32,14 +39,22 @@ var attachmentRows = []row{
 		w.leaveMapping()
 		return w.blocked(w.publish(w.second))
 	}},
-	{name: "attachment lost by the hypervisor", steps: []string{"volume set --state in-use --attached", "server remove volume"}, create: func(w *world) problem {
+	{name: "attachment lost by the hypervisor", steps: forgetAttachment, create: func(w *world) problem {
 		w.cloud.SetVolumePace(simulator.VolumePace{Attach: never})
 		return w.blocked(w.publish(w.first))
 	}},
-	{name: "attachment lost by the hypervisor, detach", steps: []string{"volume set --state in-use --attached", "server remove volume"}, create: func(w *world) problem {
+	{name: "attachment lost by the hypervisor, detach", steps: forgetAttachment, create: func(w *world) problem {
 		w.cloud.SetVolumePace(simulator.VolumePace{Attach: never})
 		_ = w.try(w.publish(w.first), 5*time.Second)
-		return w.blocked(w.unpublish(w.first))
+		return w.blockedMove()
+	}},
+	{name: "lost attachment that was reset to in-use", steps: forgetAttachment, create: func(w *world) problem {
+		w.resetLostAttachment()
+		return w.blocked(w.publish(w.first))
+	}},
+	{name: "lost attachment that was reset to in-use, detach", steps: forgetAttachment, create: func(w *world) problem {
+		w.resetLostAttachment()
+		return w.blockedMove()
 	}},
 	{name: "reserved for nobody", steps: []string{"volume set --state available"}, create: func(w *world) problem {
 		w.cloud.SetVolumeStatus(w.volume, "reserved")
@@ -63,7 +78,7 @@ var attachmentRows = []row{
 		w.cloud.SetVolumeStatus(w.volume, "available")
 		return w.blocked(w.unpublish(w.first))
 	}},
-	{name: "detachment lost by the hypervisor", steps: []string{"drain the node", "server reboot --hard", "volume set --state in-use"}, create: func(w *world) problem {
+	{name: "detachment lost by the hypervisor", steps: []string{"volume set --state in-use"}, create: func(w *world) problem {
 		w.attach()
 		w.cloud.SetVolumePace(simulator.VolumePace{Detach: never})
 		return w.blocked(w.unpublish(w.first))
@@ -81,9 +96,14 @@ var attachmentRows = []row{
 	{name: "server in ERROR", steps: rebootDrained, create: func(w *world) problem {
 		w.attach()
 		w.cloud.SetServerStatus(w.first, "ERROR")
-		return w.blocked(w.unpublish(w.first))
+		return w.blockedMove()
 	}},
 	{name: "guest that does not release the disk", steps: rebootDrained, create: func(w *world) problem {
+		w.attach()
+		w.cloud.SetGuestStalled(w.first, true)
+		return w.blockedMove()
+	}},
+	{name: "guest that does not release the disk, no pod waits", says: "#volumeheld", create: func(w *world) problem {
 		w.attach()
 		w.cloud.SetGuestStalled(w.first, true)
 		return w.blocked(w.unpublish(w.first))
@@ -91,8 +111,14 @@ var attachmentRows = []row{
 	{name: "hypervisor down", steps: []string{"server evacuate"}, create: func(w *world) problem {
 		w.attach()
 		w.cloud.SetComputeServiceDown(w.first, true)
-		p := w.blocked(w.unpublish(w.first))
-		p.meanwhile = nil
+		p := w.blockedMove()
+		p.meanwhile, p.noChoice = nil, true
+		return p
+	}},
+	{name: "hypervisor down during a detachment", steps: []string{"volume set --state in-use", "server evacuate"}, create: func(w *world) problem {
+		w.loseHypervisorWhileDetaching()
+		p := w.blockedMove()
+		p.meanwhile = func() { w.cloud.SetVolumePace(simulator.VolumePace{}) }
 		return p
 	}},
 	{name: "orphan that Cinder does not delete", steps: []string{"volume attachment delete"}, create: func(w *world) problem {
@@ -123,6 +149,26 @@ func (w *world) leaveMapping() {
 	w.attach()
 	w.cloud.SetVolumePace(simulator.VolumePace{Forget: never})
 	_ = w.try(w.unpublish(w.first), 5*time.Second)
+}
+
+// resetLostAttachment leaves a volume in-use whose attachment was never completed, after a failed attempt to detach it.
+func (w *world) resetLostAttachment() {
+	w.cloud.SetVolumePace(simulator.VolumePace{Attach: never})
+	_ = w.try(w.publish(w.first), 5*time.Second)
+	w.cloud.SetComputeServiceDown(w.first, true)
+	w.cloud.SetComputeServiceDown(w.first, false)
+	w.run("openstack volume set --state in-use --attached " + w.volume)
+	w.run("openstack server remove volume " + w.first + " " + w.volume)
+	w.pass(time.Minute)
+}
+
+// loseHypervisorWhileDetaching leaves the volume detaching from a server whose hypervisor is seen to be down.
+func (w *world) loseHypervisorWhileDetaching() {
+	w.attach()
+	w.cloud.SetVolumePace(simulator.VolumePace{Detach: never})
+	_ = w.try(w.unpublish(w.first), 5*time.Second)
+	w.cloud.SetComputeServiceDown(w.first, true)
+	w.cloud.SetHostStatus(w.first, "UNKNOWN", true)
 }
 
 // orphanAttachment deletes a server, and leaves its attachments in Cinder, where the driver is not allowed to delete them.
@@ -157,7 +203,7 @@ var volumeRows = []row{
 		w.cloud.SetVolumeStatus(w.volume, "maintenance")
 		return w.blocked(w.expand())
 	}},
-	{name: "migration that members do not see", steps: []string{"--reset-migration-status"}, create: func(w *world) problem {
+	{name: "migration that members do not see", says: "#reset-a-stuck-status", create: func(w *world) problem {
 		w.cloud.SetVolumeMigration(w.volume, "migrating")
 		return w.blocked(w.deleteVolume())
 	}},
@@ -177,7 +223,7 @@ var volumeRows = []row{
 		w.linkClone(ofVolume(w.volume))
 		return w.blocked(w.deleteVolume())
 	}},
-	{name: "volume with a linked clone that is not visible", steps: []string{"remove the cause", "delete --force"}, create: func(w *world) problem {
+	{name: "volume with a linked clone that is not visible", steps: []string{"remove the cause"}, create: func(w *world) problem {
 		w.cloud.HideFromLists(w.linkClone(ofVolume(w.volume)))
 		return w.blocked(w.deleteVolume())
 	}},
@@ -188,7 +234,7 @@ var volumeRows = []row{
 		w.cloud.SetVolumePace(simulator.VolumePace{Group: never})
 		return w.blocked(w.deleteVolume())
 	}},
-	{name: "volume in the group of another client", steps: []string{"--remove-volumes"}, create: func(w *world) problem {
+	{name: "volume in the group of another client", says: "owner of the group", create: func(w *world) problem {
 		group, err := w.storage.CreateGroup(w.t.Context(), block.Group{Name: "other", Type: "consistent", VolumeTypes: []string{"__DEFAULT__"}})
 		w.must(err)
 		time.Sleep(time.Minute)
@@ -235,32 +281,32 @@ func (w *world) interruptRestore() string {
 }
 
 var snapshotRows = []row{
-	{name: "snapshot lost", steps: []string{"snapshot set --state error"}, inUse: true, create: func(w *world) problem {
+	{name: "snapshot lost", steps: []string{"set --state error"}, inUse: true, create: func(w *world) problem {
 		w.cloud.SetVolumePace(simulator.VolumePace{Snapshot: never})
 		return w.blocked(rpcOf(w.driver.CreateSnapshot, snapshotRequest("monday", w.volume, asSnapshot)))
 	}},
-	{name: "failed deletion of a snapshot", steps: []string{"snapshot set --state error"}, inUse: true, create: func(w *world) problem {
+	{name: "failed deletion of a snapshot", steps: []string{"set --state error"}, inUse: true, create: func(w *world) problem {
 		id := w.snapshot("monday", w.volume, asSnapshot)
 		w.cloud.SetSnapshotStatus(id, "error_deleting")
 		return w.blocked(w.deleteSnapshot(id))
 	}},
-	{name: "snapshot stays backing-up", steps: []string{"snapshot set --state available"}, inUse: true, create: func(w *world) problem {
+	{name: "snapshot stays backing-up", steps: []string{"set --state available"}, inUse: true, create: func(w *world) problem {
 		id := w.snapshot("monday", w.volume, asSnapshot)
 		w.cloud.SetSnapshotStatus(id, "backing-up")
 		return w.blocked(w.deleteSnapshot(id))
 	}},
-	{name: "snapshot with a linked clone that is not visible", steps: []string{"remove the cause", "snapshot delete --force"}, inUse: true, create: func(w *world) problem {
+	{name: "snapshot with a linked clone that is not visible", steps: []string{"remove the cause"}, inUse: true, create: func(w *world) problem {
 		id := w.snapshot("monday", w.volume, asSnapshot)
 		w.cloud.HideFromLists(w.linkClone(ofSnapshot(id)))
 		return w.blocked(w.deleteSnapshot(id))
 	}},
-	{name: "restore of a failed snapshot", steps: []string{"Pending PVC", "delete volumesnapshot", "another"}, inUse: true, create: failedSnapshot},
-	{name: "deletion of a backup lost", steps: []string{"backup set --state error"}, inUse: true, create: func(w *world) problem {
+	{name: "restore of a failed snapshot", steps: []string{"another"}, inUse: true, create: failedSnapshot},
+	{name: "deletion of a backup lost", steps: []string{"set --state error"}, inUse: true, create: func(w *world) problem {
 		id := w.snapshot("monday", w.volume, asBackup)
 		w.cloud.SetVolumePace(simulator.VolumePace{Delete: never, Backup: never})
 		return w.blocked(w.deleteSnapshot(id))
 	}},
-	{name: "backup stays restoring", steps: []string{"backup set --state available"}, inUse: true, create: func(w *world) problem {
+	{name: "backup stays restoring", steps: []string{"set --state available"}, inUse: true, create: func(w *world) problem {
 		id := w.snapshot("monday", w.volume, asBackup)
 		w.cloud.SetVolumePace(simulator.VolumePace{Backup: never})
 		_, err := w.storage.CreateVolume(w.t.Context(), block.VolumeRequest{Name: "other", SizeGiB: 1, SourceBackupID: id})
@@ -295,7 +341,7 @@ var snapshotRows = []row{
 		w.cloud.SetVolumePace(simulator.VolumePace{Snapshot: never})
 		return w.blocked(rpcOf(w.driver.CreateVolumeGroupSnapshot, groupRequest(w.volume)))
 	}},
-	{name: "group snapshot that Cinder does not delete", steps: []string{"volume group snapshot delete"}, inUse: true, create: func(w *world) problem {
+	{name: "group snapshot that Cinder does not delete", says: "remove the cause", inUse: true, create: func(w *world) problem {
 		w.refuse("DELETE */group_snapshots/*", http.StatusBadRequest)
 		return w.blocked(w.snapshotGroup(w.volume))
 	}},
@@ -313,23 +359,12 @@ func (w *world) fillVolumeQuota() rpc {
 func failedSnapshot(w *world) problem {
 	source, intact := w.snapshot("tuesday", w.volume, asSnapshot), w.snapshot("monday", w.volume, asBackup)
 	w.cloud.SetSnapshotStatus(source, "error")
-	claims := w.api.CoreV1().PersistentVolumeClaims(namespace)
-	kubetest.Create(w.t, claims, &v1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "restored"},
-		Spec:       v1.PersistentVolumeClaimSpec{DataSource: &v1.TypedLocalObjectReference{Kind: "VolumeSnapshot", Name: "db"}},
-	})
 	p := w.blocked(func(ctx context.Context) error { return w.provision(ofSnapshot(source))(ctx) })
-	p.byHand = map[string]func(){
-		"Pending PVC": func() { w.must(claims.Delete(w.t.Context(), "restored", metav1.DeleteOptions{})) },
-		"another":     func() { source = intact },
-	}
+	p.byHand = map[string]func(){"another": func() { source = intact }}
 	return p
 }
 
-var (
-	moveThePod = []string{"kubectl cordon", "delete the Pod", "when it runs", "kubectl uncordon"}
-	stopThePod = []string{"whenScaled", "--replicas=0", "until the operation finishes"}
-)
+var moveThePod = []string{"kubectl cordon", "delete the Pod", "when it runs", "kubectl uncordon"}
 
 // podRows have advice about the pod, which Kubernetes then acts on.
 var podRows = []row{
@@ -346,21 +381,9 @@ var podRows = []row{
 		w.refuse("POST /servers/"+w.first+"/os-volume_attachments", http.StatusInternalServerError)
 		return w.unattachable()
 	}},
-	{name: "retype that needs a detached volume", steps: stopThePod, create: func(w *world) problem {
+	{name: "retype that needs a detached volume", says: "#a-change-needs-a-detached-volume", create: func(w *world) problem {
 		w.startDatabase()
-		w.kubernetes.deletesClaimWhenScaled = true
-		w.keep("the database's volume", func() bool { return w.cloud.Volume(w.volume).ID != "" })
-		p := w.blocked(w.retype(simulator.VolumeTypeSpec{Name: "shared", Multiattach: true}))
-		retyped := p.ended
-		p.ended = func() bool { return retyped() && w.databaseRuns() }
-		p.byHand = map[string]func(){
-			"whenScaled": func() { w.kubernetes.deletesClaimWhenScaled = false },
-			"until the operation finishes": func() {
-				w.await("the volume is retyped", retyped)
-				w.kubernetes.replicas = 1
-			},
-		}
-		return p
+		return w.blocked(w.retype(simulator.VolumeTypeSpec{Name: "shared", Multiattach: true}))
 	}},
 }
 
@@ -382,3 +405,5 @@ func (w *world) unattachable() problem {
 		},
 	}
 }
+
+func (everyPersistentVolume) CheckVolumeHandle(context.Context, string) error { return nil }

@@ -3,10 +3,13 @@ package advice
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/telemetry"
 	"underlay/internal/testing/cloudtest"
@@ -52,10 +55,22 @@ func (w *world) blocked(request rpc) problem {
 			w.cloud.SetComputeServiceDown(w.first, false)
 		},
 		byHand: map[string]func(){
-			"drain the node":   func() { w.drain(firstNode) },
+			drainTheNode:       func() { w.drain(firstNode) },
 			"remove the cause": func() { w.cloud.SetLinkedClones(false) },
 		},
 	}
+}
+
+// blockedMove is the problem of a detachment from the first server, for which a pod on the second node waits.
+func (w *world) blockedMove() problem {
+	w.addPod("db-1", secondNode)
+	return w.blocked(w.unpublish(w.first))
+}
+
+// HasWaitingPod implements controller.Pods.
+func (w *world) HasWaitingPod(ctx context.Context, _ controller.Subject) (bool, error) {
+	pods, err := w.api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
+	return err == nil && slices.ContainsFunc(pods.Items, func(p v1.Pod) bool { return p.Status.Phase == v1.PodPending }), err
 }
 
 // fixIn returns the fix in the text of an error, or "".
@@ -71,6 +86,7 @@ func (noEvents) Event(context.Context, controller.Subject, telemetry.Event, stri
 
 func (w *world) startDriver(options controller.Options) {
 	w.storage = storage.New(cloudtest.Client(w.t, w.cloud, session.New, session.Options{}), storage.Options{})
+	options.Pods = w
 	var err error
 	w.driver, err = controller.New(map[string]controller.Cloud{"": w.storage}, "", clusterName, noEvents{}, options)
 	w.must(err)

@@ -30,21 +30,16 @@ const (
 	orphanedPodWait = time.Minute
 	// forcedDetachWait is how long Kubernetes waits for a kubelet to unmount, unless the node is out of service.
 	forcedDetachWait = 6 * time.Minute
-	// attachmentCheckPeriod is how long Kubernetes may need to notice that someone has deleted a VolumeAttachment.
-	attachmentCheckPeriod = time.Minute
 )
 
 // kubernetesState is what the model has beside the API's objects.
 type kubernetesState struct {
-	replicas int
-	// deletesClaimWhenScaled is whenScaled: Delete in the StatefulSet's persistentVolumeClaimRetentionPolicy.
-	deletesClaimWhenScaled bool
-	claimDeleted           bool
+	replicas     int
+	claimDeleted bool
 	// lostMount is the pod whose disk was detached while it ran.
 	lostMount types.UID
 	// poweredOff is a server that Nova shows as ACTIVE, although its host is off.
-	poweredOff  string
-	attachAfter time.Time
+	poweredOff string
 	// since has the beginning of each condition of lasted.
 	since map[string]time.Time
 }
@@ -210,7 +205,7 @@ func (w *world) detachVolume() {
 // attachVolume attaches the volume for the pod, and starts the pod.
 func (w *world) attachVolume() {
 	pod := w.pod()
-	if pod == nil || time.Now().Before(w.kubernetes.attachAfter) {
+	if pod == nil {
 		return
 	}
 	node, server := pod.Spec.NodeName, w.servers[pod.Spec.NodeName].ID
@@ -253,11 +248,10 @@ func (w *world) listVolumes(node string, attached bool) {
 // reclaimVolume removes a deleted PVC that no pod uses, and applies the reclaim policy.
 func (w *world) reclaimVolume() {
 	k := &w.kubernetes
-	deleted := k.claimDeleted || k.deletesClaimWhenScaled && k.replicas == 0
-	if !deleted || w.pod() != nil || w.attachment() != nil {
+	if !k.claimDeleted || w.pod() != nil || w.attachment() != nil {
 		return
 	}
-	k.claimDeleted, k.deletesClaimWhenScaled = false, false
+	k.claimDeleted = false
 	w.must(w.api.CoreV1().PersistentVolumeClaims(namespace).Delete(w.t.Context(), claimName, metav1.DeleteOptions{}))
 	if kubetest.Get(w.t, w.api.CoreV1().PersistentVolumes(), volumeName).Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimDelete {
 		w.must(w.try(w.deleteVolume(), time.Minute))
@@ -295,18 +289,11 @@ func (w *world) kubectl(arguments string) {
 		`delete node (\S+)`:         func(word []string) { w.must(core.Nodes().Delete(ctx, word[1], metav1.DeleteOptions{})) },
 		`-n (\S+) delete pod (\S+)`: func(word []string) { w.must(core.Pods(word[1]).Delete(ctx, word[2], metav1.DeleteOptions{})) },
 		`delete pods --all-namespaces --field-selector spec.nodeName=(\S+)`: func(word []string) { w.deletePodOn(word[1]) },
-		`delete volumeattachment (\S+)`: func(word []string) {
-			w.must(w.try(w.unpublish(w.servers[w.attachment().Spec.NodeName].ID), time.Minute))
-			w.must(w.api.StorageV1().VolumeAttachments().Delete(ctx, word[1], metav1.DeleteOptions{}))
-			w.kubernetes.attachAfter = time.Now().Add(attachmentCheckPeriod)
-		},
-		`-n shop scale statefulset db --replicas=0`: func([]string) { w.kubernetes.replicas = 0 },
-		`delete pvc -n shop data-0 .*--wait=false`:  func([]string) { w.kubernetes.claimDeleted = true },
+		`delete pvc -n shop data-0 .*--wait=false`:                          func([]string) { w.kubernetes.claimDeleted = true },
 		`patch pv (\S+) -p '(\S+)'.*`: func(word []string) {
 			_, err := core.PersistentVolumes().Patch(ctx, word[1], types.StrategicMergePatchType, []byte(word[2]), metav1.PatchOptions{})
 			w.must(err)
 		},
-		`-n shop delete volumesnapshot db`: func([]string) { w.deleteVolumeSnapshot() },
 		`annotate service --overwrite -n shop (\S+) (\S+)=(\S+)`: func(word []string) {
 			w.changeService(word[1], func(s *v1.Service) { metav1.SetMetaDataAnnotation(&s.ObjectMeta, word[2], word[3]) })
 		},
@@ -317,15 +304,4 @@ func (w *world) kubectl(arguments string) {
 		}
 	}
 	w.t.Fatalf("cannot run kubectl %s", arguments)
-}
-
-// deleteVolumeSnapshot deletes the only snapshot. The snapshot controller keeps it while a Pending PVC has it as its data
-// source (isVolumeBeingCreatedFromSnapshot in external-snapshotter).
-func (w *world) deleteVolumeSnapshot() {
-	claims, err := w.api.CoreV1().PersistentVolumeClaims(namespace).List(w.t.Context(), metav1.ListOptions{})
-	w.must(err)
-	if slices.ContainsFunc(claims.Items, func(c v1.PersistentVolumeClaim) bool { return c.Spec.DataSource != nil }) {
-		w.t.Fatal("kubectl never returns, because a Pending PVC has the VolumeSnapshot as its data source")
-	}
-	w.must(w.try(w.deleteSnapshot(w.cloud.Snapshots()[0].ID), time.Minute))
 }

@@ -17,9 +17,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/cli/migration"
 	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/internal/telemetry"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/spec"
@@ -41,7 +41,10 @@ var balancerRows = []row{
 		w.expose("api", func(s *v1.Service) { s.Spec.LoadBalancerIP = address })
 		w.await("api is served", func() bool { return w.serves("api", 80) })
 		w.must(w.api.CoreV1().Services(namespace).Delete(w.t.Context(), "api", metav1.DeleteOptions{}))
-		return problem{message: w.event("FloatingIPKept"), ended: func() bool { return w.floatingIP(address).ID == "" }, noChoice: true}
+		return problem{
+			message: w.withManual(w.event("FloatingIPKept")), values: map[string][]string{"ADDRESS": {address}},
+			ended: func() bool { return w.floatingIP(address).ID == "" }, noChoice: true,
+		}
 	}},
 	{name: "floating IP on a load balancer of a lost cluster", steps: []string{"floating ip unset --port"}, create: func(w *world) problem {
 		name := lostCluster.BalancerName(apiService)
@@ -59,28 +62,44 @@ var balancerRows = []row{
 			return ""
 		}
 		w.pass(tick)
-		return problem{message: condition, ended: func() bool { return w.serves("api", 80) }, noChoice: true}
+		return problem{message: w.withManual(condition), values: map[string][]string{"ADDRESS": {address}}, ended: func() bool { return w.serves("api", 80) }, noChoice: true}
 	}},
-	{name: "load balancer that serves but accepts no update", steps: []string{"kubectl annotate service"}, create: func(w *world) problem {
+	{name: "load balancer that serves but accepts no update", says: "a manual repair would", create: func(w *world) problem {
 		w.startManager("disable-auto-replace=true")
 		w.cloud.StopAmphoraAgent(w.balancer("web").ID)
 		w.changeService("web", func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, v1.ServicePort{Name: "admin", Port: 81}) })
-		return problem{message: w.event(spec.Replace + "="), ended: func() bool { return w.serves("web", 81) }, noChoice: true}
+		return problem{message: w.event("does not accept updates", "Otherwise")}
 	}},
-	{name: "listener that allows other clients", steps: []string{"listener unset --wait --allowed-cidrs"}, endsAlone: true, create: func(w *world) problem {
+	{name: "listener that allows other clients", says: "reverts manual changes", create: func(w *world) problem {
 		w.startManager()
 		w.expose("api", nil)
 		w.await("api is served", func() bool { return w.serves("api", 80) })
 		w.pass(tick)
-		w.cloud.EditLoadBalancer(w.balancer("api").Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []string{"10.9.9.9/32"}})
-		return problem{
-			message: func() string { return w.brokenHop(w.reader().Service(w.t.Context(), namespace, "api")) },
-			ended:   func() bool { return w.serves("api", 80) }, noChoice: true,
-		}
+		return w.blockedClients()
+	}},
+	{name: "listener that allows other clients, without a controller manager", steps: []string{"listener unset --wait --allowed-cidrs"}, create: func(w *world) problem {
+		w.startManager()
+		w.expose("api", nil)
+		w.await("api is served", func() bool { return w.serves("api", 80) })
+		w.pass(tick)
+		w.stopManager()
+		return w.blockedClients(&migration.Workload{Program: migration.ControllerManager, Kind: migration.Deployment})
 	}},
 	{name: "old certificate that Underlay may not delete", steps: []string{"openstack secret delete"}, create: leftoverCertificate},
-	{name: "security group that is no longer managed", steps: []string{"allow the load balancer", "port unset --security-group", "delete the group"}, create: leftoverGroup},
+	{name: "security group that is no longer managed", steps: []string{"add your own rules", "port unset --security-group", "delete the group"}, create: leftoverGroup},
 	{name: "security group with Neutron's default rules", steps: []string{"Allow the traffic", "security group rule delete"}, create: groupWithDefaultRules},
+}
+
+// blockedClients makes the listener of the Service api allow only a client that does not exist. explain knows of the
+// workloads.
+func (w *world) blockedClients(workloads ...*migration.Workload) problem {
+	reader := w.reader()
+	reader.Workloads = workloads
+	w.cloud.EditLoadBalancer(w.balancer("api").Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []string{"10.9.9.9/32"}})
+	return problem{
+		message: func() string { return w.brokenHop(reader.Service(w.t.Context(), namespace, "api")) },
+		ended:   func() bool { return w.serves("api", 80) }, noChoice: true,
+	}
 }
 
 // keptFloatingIP allocates a floating IP that a cluster has kept for the Service api, and returns its address.
@@ -102,7 +121,7 @@ func leftoverCertificate(w *world) problem {
 	})
 	w.refuse("DELETE /v1/secrets/*", http.StatusForbidden)
 	kubetest.Update(w.t, secrets, "tls", func(s *v1.Secret) { s.Data = w.newCertificate() })
-	return problem{message: w.event("CertificateLeft"), ended: func() bool { return !w.hasSecret(old) }, noChoice: true}
+	return problem{message: w.withManual(w.event("CertificateLeft", old)), values: map[string][]string{"URL": {old}}, ended: func() bool { return !w.hasSecret(old) }, noChoice: true}
 }
 
 func (w *world) hasSecret(ref string) bool {
@@ -125,25 +144,19 @@ func (w *world) newCertificate() map[string][]byte {
 	}
 }
 
-// leftoverGroup turns manage-security-groups off. The command is in the advice that is declared with the event.
+// leftoverGroup turns manage-security-groups off.
 func leftoverGroup(w *world) problem {
 	w.startManager()
 	w.stopManager()
 	w.runManager()
 	isOfService := func(g simulator.SecurityGroupState) bool { return strings.HasPrefix(g.Name, "lb-sg-") }
 	group := lists.First(w.cloud.SecurityGroups(), isOfService).ID
-	declared := lists.First(spec.Events, func(e telemetry.Event) bool { return e.Reason == spec.SecurityGroupStays })
 	return problem{
-		message: func() string {
-			if message := w.event(spec.SecurityGroupStays)(); message != "" {
-				return message + "\n" + declared.Advice
-			}
-			return ""
-		},
-		ended:  func() bool { return !slices.ContainsFunc(w.cloud.SecurityGroups(), isOfService) },
-		values: map[string][]string{"GROUP": {group}, "PORT": w.nodePorts()},
+		message: w.withManual(w.event(spec.SecurityGroupStays)),
+		ended:   func() bool { return !slices.ContainsFunc(w.cloud.SecurityGroups(), isOfService) },
+		values:  map[string][]string{"GROUP": {group}, "PORT": w.nodePorts()},
 		byHand: map[string]func(){
-			"allow the load balancer": func() {
+			"add your own rules": func() {
 				w.cloud.AllowIngress(simulator.IngressSpec{From: netip.MustParsePrefix("10.0.0.0/16"), Protocol: "tcp", PortMin: 30000, PortMax: 32767})
 			},
 			"delete the group": func() { w.run("openstack security group delete " + group) },
@@ -171,7 +184,8 @@ func groupWithDefaultRules(w *world) problem {
 	allowEgress("lb-sg-", "IPv4", nil)
 	allowEgress("lb-sg-", "IPv6", nil)
 	return problem{
-		message: w.event(spec.DefaultRulesKept), ended: func() bool { return len(egressRules("lb-sg-")) == 0 }, noChoice: true,
+		message: w.withManual(w.event(spec.DefaultRulesKept)), ended: func() bool { return len(egressRules("lb-sg-")) == 0 }, noChoice: true,
+		values: map[string][]string{"RULE": lists.Map(egressRules("lb-sg-"), func(r simulator.SecurityRuleState) string { return r.ID })},
 		byHand: map[string]func(){"Allow the traffic": func() { allowEgress("default", "IPv4", "10.0.0.0/8") }},
 	}
 }
@@ -183,10 +197,6 @@ func (w *world) nodePorts() []string {
 // networkRows are for the events about pod routes.
 var networkRows = []row{
 	{name: "route of another cluster", steps: []string{"router remove route"}, create: conflictingRoute},
-	{name: "route of another cluster, without extraroute-atomic", steps: []string{"router unset --route"}, create: func(w *world) problem {
-		w.cloud.SetExtension("extraroute-atomic", false)
-		return conflictingRoute(w)
-	}},
 	{name: "address pair for the cluster CIDR removed", steps: []string{"port set --allowed-address"}, create: func(w *world) problem {
 		port := w.servers[firstNode].PortIDs[0]
 		w.cloud.SetAddressPairs(port, simulator.AddressPairState{IPAddress: clusterCIDR.String()})
@@ -209,6 +219,8 @@ func (w *world) addForeignRoute(cidr string) string {
 
 func conflictingRoute(w *world) problem {
 	w.addForeignRoute(podCIDR(0))
+	routes := w.cloud.Router(w.cloud.RouterID).Routes
+	message := w.withManual(w.event("would conflict"), "=CIDR", "="+podCIDR(0), "ADDRESS", routes[len(routes)-1].NextHop, "ROUTER", w.cloud.RouterID)
 	w.startManager()
-	return problem{message: w.event("would conflict"), ended: func() bool { return w.hasRoute(podCIDR(0), firstNode) }, noChoice: true}
+	return problem{message: message, ended: func() bool { return w.hasRoute(podCIDR(0), firstNode) }, noChoice: true}
 }

@@ -9,9 +9,9 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/cli/explain"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
-	"underlay/pkg/explain"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
 )
@@ -33,14 +33,14 @@ var statusRows = []row{
 	}},
 	{name: "server deleted, Underlay does not act", says: "has not released", steps: []string{"kubectl taint nodes"}, create: func(w *world) problem {
 		w.deleteDatabaseServer(2 * time.Minute)
-		return w.databaseOutage()
+		return problem{message: w.withManual(w.onlyCause), ended: w.databaseRuns}
 	}},
 	{name: "server deleted, node out of service", says: "has the out-of-service taint", create: func(w *world) problem {
 		w.deleteDatabaseServer(2 * time.Minute)
 		w.kubectl("taint nodes worker-0 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
 		return w.databaseOutage()
 	}},
-	{name: "server without volumes deleted", says: "Underlay removes a node", steps: []string{"kubectl delete node"}, inUse: true, endsAlone: true, create: func(w *world) problem {
+	{name: "server without volumes deleted", says: "Underlay removes a node", inUse: true, create: func(w *world) problem {
 		w.startManager()
 		w.cloud.DeleteServer(w.second)
 		return problem{message: w.onlyCause, ended: func() bool { return w.node(secondNode) == nil }, noChoice: true}
@@ -50,7 +50,7 @@ var statusRows = []row{
 		w.kubectl("delete node " + firstNode)
 		return w.databaseOutage()
 	}},
-	{name: "server and Node deleted, pod replaced", says: "node was removed", steps: []string{"delete volumeattachment"}, endsAlone: true, create: func(w *world) problem {
+	{name: "server and Node deleted, pod replaced", says: "node was removed", create: func(w *world) problem {
 		w.deleteDatabaseServer(0)
 		w.kubectl("delete node " + firstNode)
 		w.pass(orphanedPodWait + tick)
@@ -68,19 +68,19 @@ var statusRows = []row{
 		w.pass(nodeGracePeriod + tick)
 		return problem{message: w.explainClaim, ended: w.databaseRuns, noChoice: true}
 	}},
-	{name: "hypervisor powered off", steps: []string{"server evacuate", "leaves the server stopped", "server start"}, create: func(w *world) problem {
+	{name: "hypervisor powered off", steps: []string{"server evacuate", "start the server if", "server start"}, create: func(w *world) problem {
 		w.startDatabase()
 		w.cloud.SetComputeServiceDown(w.first, true)
 		w.cloud.SetHostStatus(w.first, "UNKNOWN", true)
 		w.kubernetes.poweredOff = w.first
 		w.pass(nodeGracePeriod + tick)
 		p := w.databaseOutage()
-		p.byHand = map[string]func(){"leaves the server stopped": func() { w.kubernetes.poweredOff = "" }}
+		p.byHand = map[string]func(){"start the server if": func() { w.kubernetes.poweredOff = "" }}
 		return p
 	}},
-	{name: "server rebuilt", says: "register again", steps: []string{"kubectl drain", "kubectl delete node", "kubectl delete pods", "restart kubelet"}, create: func(w *world) problem {
+	{name: "server rebuilt", says: "register again", steps: registerAgainSteps, create: func(w *world) problem {
 		p := w.rebuiltServer()
-		p.message, p.noChoice = w.onlyCause, true
+		p.message = w.withManual(w.onlyCause)
 		return p
 	}},
 	{name: "detached manually, another pod is not scheduled", says: "detached manually", steps: []string{"delete pod "}, create: func(w *world) problem {
@@ -199,6 +199,8 @@ func (w *world) requestOnSecondNode() {
 	})
 }
 
+var registerAgainSteps = []string{"kubectl drain", "repeat until", "kubectl delete node", "kubectl delete pods", "restart kubelet"}
+
 // rebuiltServer is the database's node with the provider ID of a previous server. The problem has no message.
 func (w *world) rebuiltServer() problem {
 	nodes := w.api.CoreV1().Nodes()
@@ -215,10 +217,7 @@ func (w *world) rebuiltServer() problem {
 			node := w.node(firstNode)
 			return node != nil && strings.HasSuffix(node.Spec.ProviderID, w.first) && w.hasRoute(podCIDR(9), firstNode) && w.databaseRuns()
 		},
-		byHand: map[string]func(){
-			"Drain the node": func() { w.drain(firstNode) }, "wait until its volumes are detached": w.awaitDetachment,
-			"restart kubelet": register, "restart its kubelet": register,
-		},
+		byHand: map[string]func(){"repeat until": w.awaitDetachment, "restart kubelet": register},
 	}
 }
 
@@ -228,26 +227,26 @@ func (w *world) awaitDetachment() {
 
 // nodeRows are for the controller manager's events about nodes.
 var nodeRows = []row{
-	{name: "many servers deleted, one with a volume", steps: []string{"kubectl taint nodes", "wait until", "kubectl delete node"}, create: func(w *world) problem {
+	{name: "many servers deleted, one with a volume", steps: []string{"kubectl taint nodes", "repeat until", "kubectl delete node"}, create: func(w *world) problem {
 		w.startDatabase()
 		w.loseServers(w.cloud.DeleteServer)
 		return problem{
-			message: w.event("NodeDeletionHeld", firstNode), ended: func() bool { return w.databaseRuns() && w.node(firstNode) == nil },
-			byHand: map[string]func(){"wait until": w.awaitDetachment}, noChoice: true,
+			message: w.withManual(w.event("NodeDeletionHeld")), ended: func() bool { return w.databaseRuns() && w.node(firstNode) == nil },
+			byHand: map[string]func(){"repeat until": w.awaitDetachment}, noChoice: true,
 		}
 	}},
 	{name: "many servers deleted", steps: []string{"kubectl delete node"}, create: func(w *world) problem {
 		w.loseServers(w.cloud.DeleteServer)
-		return problem{message: w.event("NodeDeletionHeld", firstNode), ended: func() bool { return w.node(firstNode) == nil }, noChoice: true}
+		return problem{message: w.withManual(w.event("NodeDeletionHeld")), ended: func() bool { return w.node(firstNode) == nil }}
 	}},
 	{name: "most servers stopped", steps: []string{"kubectl taint nodes"}, create: func(w *world) problem {
 		w.startDatabase()
 		w.loseServers(func(id string) { w.cloud.SetServerStatus(id, "SHUTOFF") })
 		return problem{message: w.event("NodeFailoverHeld", firstNode), ended: w.databaseRuns, noChoice: true}
 	}},
-	{name: "server replaced", steps: []string{"Drain the node", "wait until its volumes are detached", "kubectl delete node", "restart its kubelet"}, create: func(w *world) problem {
+	{name: "server replaced", steps: registerAgainSteps, create: func(w *world) problem {
 		p := w.rebuiltServer()
-		p.message, p.noChoice = w.event("NodeServerReplaced", firstNode), true
+		p.message = w.withManual(w.event("NodeServerReplaced"))
 		return p
 	}},
 }

@@ -12,14 +12,14 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/cli/commands/cleanup"
+	"underlay/cli/commands/handover"
+	"underlay/cli/connect"
+	"underlay/cli/preflight"
 	"underlay/internal/owner"
 	"underlay/internal/testing/cloudtest"
-	"underlay/internal/tool/cleanup"
-	"underlay/internal/tool/connect"
-	"underlay/internal/tool/handover"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
-	"underlay/pkg/preflight"
 	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
 )
@@ -43,32 +43,29 @@ var toolRows = []row{
 			return !slices.ContainsFunc(w.cloud.Router(w.cloud.RouterID).Routes, func(r simulator.RouteState) bool { return r.Destination == "10.250.0.0/24" })
 		}}
 	}},
-	{name: "handover, PVC of the same name", steps: []string{"kubectl patch pv", "kubectl delete pvc", "stop its pods"}, create: func(w *world) problem {
+	{name: "handover, PVC of the same name", says: "#if-the-new-pvcs-already-have-volumes", create: func(w *world) problem {
 		w.startDatabase()
 		w.keep("the database's volume", func() bool { return w.cloud.Volume(w.volume).ID != "" })
-		p := w.refusedHandover(w.lostVolume())
-		p.byHand = map[string]func(){"stop its pods": func() { w.kubernetes.replicas = 0 }}
-		return p
+		return w.refusedHandover(w.lostVolume())
 	}},
-	{name: "handover, volume on a server of the lost cluster", steps: []string{"stop the server", "server remove volume"}, create: func(w *world) problem {
+	{name: "handover, volume on a server of the lost cluster", says: "#recover-from-a-lost-cluster", create: func(w *world) problem {
 		server, volume := w.cloud.Boot("green-0").ID, w.lostVolume()
 		w.cloud.AttachVolumeOutOfBand(server, volume)
-		p := w.refusedHandover(volume)
-		p.byHand = map[string]func(){"stop the server": func() { w.cloud.SetServerStatus(server, "SHUTOFF") }}
-		return p
+		return w.refusedHandover(volume)
 	}},
 	{name: "config check, host route into the cluster CIDR", steps: []string{"subnet unset --host-route"}, create: func(w *world) problem {
 		w.startManager()
 		route := map[string]string{"destination": "10.244.0.0/15", "nexthop": "10.0.0.250"}
 		w.must(w.send(neutron, http.MethodPut, "subnets/"+w.cloud.Nodes.SubnetIDs[0], map[string]any{"subnet": map[string]any{"host_routes": []any{route}}}, nil))
 		message := func() string { return w.checkConfig("a host route") }
-		return problem{message: message, ended: func() bool { return message() == "" }, noChoice: true}
+		values := []string{"=CIDR", "=" + route["destination"], "=ADDRESS", "=" + route["nexthop"], "SUBNET", w.cloud.Nodes.SubnetIDs[0]}
+		return problem{message: w.withManual(message, values...), ended: func() bool { return message() == "" }}
 	}},
 	{name: "config check, Neutron without address pairs", says: "accepts all traffic", steps: []string{"--no-security-group --disable-port-security"}, create: func(w *world) problem {
 		w.cloud.SetExtension("allowed-address-pairs", false)
 		w.startManager()
 		return problem{
-			message: func() string { return w.checkConfig("lacks allowed-address-pairs") }, values: map[string][]string{"PORT": w.nodePorts()},
+			message: w.withManual(func() string { return w.checkConfig("lacks allowed-address-pairs") }), values: map[string][]string{"PORT": w.nodePorts()},
 			ended: func() bool {
 				return !slices.ContainsFunc(w.nodePorts(), func(id string) bool { return w.cloud.Port(id).PortSecurity })
 			},
@@ -126,7 +123,7 @@ func (w *world) refusedHandover(volume string) problem {
 	}
 	return problem{message: run, noChoice: true, ended: func() bool {
 		run()
-		return w.cloud.Volume(volume).Metadata[block.MetadataHolder] != ""
+		return w.cloud.Volume(volume).Metadata[block.MetadataHandedOverTo] != ""
 	}}
 }
 

@@ -15,14 +15,14 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
+	"underlay/cli/commands/status"
+	"underlay/cli/explain"
+	"underlay/cli/preflight"
+	"underlay/cli/verify"
 	"underlay/internal/lists"
 	"underlay/internal/testing/fixtest"
 	"underlay/internal/testing/probetest"
-	"underlay/internal/tool/status"
-	"underlay/pkg/explain"
 	"underlay/pkg/openstack/storage"
-	"underlay/pkg/preflight"
-	"underlay/pkg/verify"
 )
 
 var seeds = flag.Uint64("seeds", 300, "how many random clusters are broken")
@@ -241,7 +241,7 @@ func explains(chain *explain.Chain, f verify.Finding) bool {
 	switch f.Reason {
 	case verify.VisibleInAPI:
 		return hasCause(chain, f.Cause)
-	case verify.NoRuleForPods, verify.RemoteGroupRule:
+	case verify.NoRuleForPods, verify.NoRuleForNodes, verify.RemoteGroupRule:
 		return faultAt(chain, groupsHop)
 	default:
 		return false

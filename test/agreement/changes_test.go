@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -111,12 +112,12 @@ func (w *world) revoke(fits func(simulator.SecurityRuleState) bool) {
 // replacement is the rules that take the place of one.
 type replacement struct {
 	name  string
-	rules []tree.RuleMatch
+	rules []neutron.RuleMatch
 }
 
-func from(prefixes ...string) (rules []tree.RuleMatch) {
+func from(prefixes ...string) (rules []neutron.RuleMatch) {
 	for _, prefix := range prefixes {
-		rules = append(rules, tree.RuleMatch{RemotePrefix: prefix})
+		rules = append(rules, neutron.RuleMatch{RemotePrefix: prefix})
 	}
 	return rules
 }
@@ -135,10 +136,10 @@ func replacePodRule(w *world, _ int) string {
 		replacement{"both halves", from("10.244.0.0/17", "10.244.128.0/17")},
 		replacement{"the half in use", from("10.244.0.0/17")},
 		replacement{"the first two nodes' pods", from("10.244.0.0/23")},
-		replacement{"TCP", []tree.RuleMatch{{Protocol: "tcp", RemotePrefix: clusterCIDR}}},
-		replacement{"TCP and UDP", []tree.RuleMatch{{Protocol: "tcp", RemotePrefix: clusterCIDR}, {Protocol: "udp", RemotePrefix: clusterCIDR}}},
-		replacement{"the nodes' group", []tree.RuleMatch{{RemoteGroupID: w.group}}},
-		replacement{"another group", []tree.RuleMatch{{RemoteGroupID: bastion.ID}}})
+		replacement{"TCP", []neutron.RuleMatch{{Protocol: "tcp", RemotePrefix: clusterCIDR}}},
+		replacement{"TCP and UDP", []neutron.RuleMatch{{Protocol: "tcp", RemotePrefix: clusterCIDR}, {Protocol: "udp", RemotePrefix: clusterCIDR}}},
+		replacement{"the nodes' group", []neutron.RuleMatch{{RemoteGroupID: w.group}}},
+		replacement{"another group", []neutron.RuleMatch{{RemoteGroupID: bastion.ID}}})
 	w.revoke(admitsAllFrom(clusterCIDR))
 	w.allow(by.rules...)
 	return "replace the rule for pods by " + by.name
@@ -148,7 +149,7 @@ func replaceNodeRule(w *world, _ int) string {
 	by := pick(w,
 		replacement{"nothing", nil},
 		replacement{"both halves", from("192.168.8.0/22", "192.168.12.0/22")},
-		replacement{"the nodes' group", []tree.RuleMatch{{RemoteGroupID: w.group}}})
+		replacement{"the nodes' group", []neutron.RuleMatch{{RemoteGroupID: w.group}}})
 	w.revoke(admitsAllFrom(nodeCIDR))
 	w.allow(by.rules...)
 	return "replace the rule for nodes by " + by.name
@@ -158,7 +159,7 @@ func replaceEgress(w *world, _ int) string {
 	kept := pick(w, nil, []string{nodeCIDR}, []string{clusterCIDR}, []string{nodeCIDR, clusterCIDR})
 	w.revoke(func(r simulator.SecurityRuleState) bool { return r.Direction == "egress" })
 	for _, prefix := range kept {
-		w.allow(tree.RuleMatch{Direction: "egress", RemotePrefix: prefix})
+		w.allow(neutron.RuleMatch{Direction: "egress", RemotePrefix: prefix})
 	}
 	return fmt.Sprint("allow egress only to ", kept)
 }

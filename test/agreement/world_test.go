@@ -20,12 +20,12 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/session"
 	simulator "underlay/sandbox/openstack"
@@ -138,17 +138,17 @@ func (w *world) addGroup() {
 	group, err := w.client.CreateSecurityGroup(w.ctx, "nodes", "", w.stateless)
 	w.must(err)
 	w.group = group.ID
-	w.allow(tree.RuleMatch{RemotePrefix: nodeCIDR}, tree.RuleMatch{RemotePrefix: clusterCIDR})
+	w.allow(neutron.RuleMatch{RemotePrefix: nodeCIDR}, neutron.RuleMatch{RemotePrefix: clusterCIDR})
 	if w.provider == "ovn" && !w.managed {
-		w.allow(tree.RuleMatch{Protocol: "tcp", PortMin: 30000, PortMax: 32767})
+		w.allow(neutron.RuleMatch{Protocol: "tcp", PortMin: 30000, PortMax: 32767})
 	}
 }
 
 // allow adds rules for IPv4 to the nodes' group, by default for what comes in. A rule that exists is no error.
-func (w *world) allow(rules ...tree.RuleMatch) {
+func (w *world) allow(rules ...neutron.RuleMatch) {
 	for _, rule := range rules {
 		rule.Direction, rule.EtherType = cmp.Or(rule.Direction, "ingress"), "IPv4"
-		if err := w.client.CreateRules(w.ctx, w.group, "", []tree.RuleMatch{rule}); err != nil && !strings.Contains(err.Error(), "SecurityGroupRuleExists") {
+		if err := w.client.CreateRules(w.ctx, w.group, "", []neutron.RuleMatch{rule}); err != nil && !strings.Contains(err.Error(), "SecurityGroupRuleExists") {
 			w.t.Fatal(err)
 		}
 	}

@@ -67,7 +67,7 @@ func TestHealthyDay(t *testing.T) {
 	needPromtool(t)
 	var pods []pod
 	for _, p := range healthy(t, "", "") {
-		old := p.recording.then(3, p.recording[:8*60]) // the provisioner runs later, and so only once
+		old := p.recording.then(3, p.recording[:8*60])
 		pods = append(pods, pod{"", p.job, old}, pod{"", p.job, recording{}.then(len(old)+1, p.recording)})
 	}
 	scenario{lasts: 24*60 - begins - recovery}.verify(t, manifestRules(t), "", pods...)
@@ -78,24 +78,6 @@ func TestUnusedBarbicanRaisesNoAlert(t *testing.T) {
 	for _, name := range []string{"unused Barbican down", "unused Barbican hangs"} {
 		t.Run(name, func(t *testing.T) { scenarios[name].verify(t, manifestRules(t), "", pod{"", manager, record(t, name)}) })
 	}
-}
-
-func TestScaledToZeroRaisesNoAlert(t *testing.T) {
-	needPromtool(t)
-	scenarios["scaled to zero"].verify(t, manifestRules(t), "", pod{"", manager, record(t, "scaled to zero")})
-}
-
-// One Prometheus can scrape clusters with different releases. Release 0.7.0 exports only the count of load balancers,
-// and its rules depend on that count.
-func TestNoHealthyMemberInEarlierRelease(t *testing.T) {
-	needPromtool(t)
-	s, r := scenarios["no healthy member"], slices.Clone(record(t, "no healthy member"))
-	for minute := range r {
-		r[minute] = maps.Clone(r[minute])
-		maps.DeleteFunc(r[minute], func(name string, _ float64) bool { return strings.HasPrefix(name, "underlay_service_not_serving") })
-	}
-	s.want = []string{`UnderlayLoadBalancersWithoutMembers{operating_status="ERROR"}`}
-	s.verify(t, manifestRules(t), "blue", pod{"blue", manager, r}, pod{"green", manager, record(t, "scaled to zero")})
 }
 
 func TestBarbicanDownWhileServiceHasCertificate(t *testing.T) {

@@ -29,6 +29,8 @@ type cluster struct {
 	outages      sync.Map
 	accessRules  []simulator.AccessRule
 	credentialID string
+	// clusterCIDR is the controller manager's --cluster-cidr.
+	clusterCIDR string
 
 	api    kubernetes.Interface
 	driver *controller.Service
@@ -40,7 +42,7 @@ const (
 )
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, cloud: cloudtest.New(simulator.Options{MaxRoutes: maxRoutes})}
+	c := &cluster{t: t, clusterCIDR: "10.244.0.0/16", cloud: cloudtest.New(simulator.Options{MaxRoutes: maxRoutes})}
 	for i := range 3 {
 		c.servers = append(c.servers, c.cloud.Boot(fmt.Sprint("node-", i)))
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
-	"underlay/internal/csimetrics"
 	"underlay/pkg/openstack/session"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/volumes/controller"
+	"underlay/pkg/volumes/csimetrics"
 )
 
 // startDriver starts a CSI controller with the access rules of an earlier release.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/informers"
@@ -25,9 +26,11 @@ import (
 	controllersmetrics "k8s.io/component-base/metrics/prometheus/controllers"
 	_ "k8s.io/controller-manager/pkg/features/register" // the feature gates of the route controller
 
+	"underlay/internal/neutron"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/cloudprovider"
 	"underlay/pkg/openstack"
+	"underlay/pkg/routes"
 )
 
 const monitorPeriod = 5 * time.Second
@@ -38,11 +41,14 @@ func (c *cluster) startManager(standby bool) {
 	for i := range c.servers {
 		c.addNode(i)
 	}
+	if c.clusterCIDR == "" {
+		c.storeFormerRoutes()
+	}
 	cfg, options := c.configure("test/week/testdata/access-rules-0.5.0.json", "test/week/testdata/access-rules-tls-0.5.0.json")
 	client, err := openstack.New(cfg.Global, options)
 	must(c.t, err)
 	provider, err := cloudprovider.New(cfg, client, c.api, &events.FakeRecorder{}, cloudprovider.Options{
-		Routes:      cloudprovider.RouteFlags{ConfigureCloudRoutes: true, ClusterCIDR: "10.244.0.0/16"},
+		Routes:      cloudprovider.RouteFlags{ConfigureCloudRoutes: true, ClusterCIDR: c.clusterCIDR},
 		ClusterName: "kubernetes", DeletionBrake: 25, MonitorPeriod: monitorPeriod,
 	})
 	must(c.t, err)
@@ -69,16 +75,43 @@ func (c *cluster) runControllers(ctx context.Context, provider *cloudprovider.Pr
 	must(c.t, err)
 	lifecycle, err := nodelifecycle.NewCloudNodeLifecycleController(nodes, c.api, provider, monitorPeriod, 1)
 	must(c.t, err)
-	routes, err := provider.RouteController(c.api, nodes)
-	must(c.t, err)
+	if c.clusterCIDR != "" {
+		routeController, err := provider.RouteController(c.api, nodes)
+		must(c.t, err)
+		go routeController.Run(ctx, 10*time.Second, metrics)
+	}
 	services, err := servicecontroller.New(provider, c.api, kubetest.LateServices(factory.Core().V1().Services()), nodes, "kubernetes", utilfeature.DefaultFeatureGate)
 	must(c.t, err)
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
 	go initializer.RunWithContext(ctx, metrics)
 	go lifecycle.Run(ctx, metrics)
-	go routes.Run(ctx, 10*time.Second, metrics)
 	services.Run(ctx, 10, metrics)
+}
+
+// storeFormerRoutes fills the ledger as a controller manager with pod routes has left it.
+func (c *cluster) storeFormerRoutes() {
+	var former []neutron.Route
+	for i, server := range c.servers {
+		former = append(former, neutron.Route{Destination: fmt.Sprintf("10.244.%d.0/24", i), NextHop: server.Addresses[0]})
+	}
+	must(c.t, routes.NewConfigMapLedger(c.api).Save(c.t.Context(), former))
+}
+
+// setPods gives the Service shop/NAME a selector, and a ready pod if ready is true. Its other pods are Pending.
+func (c *cluster) setPods(name string, ready bool, pending int) {
+	selector := map[string]string{"app": name}
+	kubetest.Update(c.t, c.api.CoreV1().Services("shop"), name, func(s *v1.Service) { s.Spec.Selector = selector })
+	for i := range pending {
+		kubetest.Create(c.t, c.api.CoreV1().Pods("shop"), &v1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprint(name, "-", i), Labels: selector}, Status: v1.PodStatus{Phase: v1.PodPending},
+		})
+	}
+	slice := &discovery.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprint(name, "-", ready), Labels: map[string]string{discovery.LabelServiceName: name}}}
+	if ready {
+		slice.Endpoints = []discovery.Endpoint{{Addresses: []string{"10.244.0.5"}}}
+	}
+	kubetest.Create(c.t, c.api.DiscoveryV1().EndpointSlices("shop"), slice)
 }
 
 func (c *cluster) addNode(i int) {

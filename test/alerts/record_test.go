@@ -83,7 +83,7 @@ var scraped = regexp.MustCompile(`^(underlay_|openstack_api_.*_total|leader_elec
 func scrape(t *testing.T, start time.Time) map[string]float64 {
 	families, err := legacyregistry.DefaultGatherer.Gather()
 	must(t, err)
-	samples := map[string]float64{}
+	samples := map[string]float64{startTime + "{": 0} // the registry has the real time
 	for _, family := range families {
 		if !scraped.MatchString(family.GetName()) {
 			continue
@@ -109,7 +109,10 @@ func scrape(t *testing.T, start time.Time) map[string]float64 {
 	return samples
 }
 
-const timestampSuffix = "_timestamp_seconds"
+const (
+	timestampSuffix = "_timestamp_seconds"
+	startTime       = "process_start_time_seconds"
+)
 
 var recordings = map[string]recording{}
 
@@ -141,7 +144,7 @@ func (r recording) then(down int, next recording) recording {
 	for _, samples := range next {
 		samples = maps.Clone(samples)
 		for name := range samples {
-			if strings.Contains(name, timestampSuffix) {
+			if strings.Contains(name, timestampSuffix) || strings.HasPrefix(name, startTime) {
 				samples[name] += shift
 			}
 		}

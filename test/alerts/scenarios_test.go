@@ -5,20 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	v1 "k8s.io/api/core/v1"
-	discovery "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
-	"underlay/internal/confwatch"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
+	"underlay/pkg/config/confwatch"
 	"underlay/pkg/openstack"
 	simulator "underlay/sandbox/openstack"
 )
@@ -35,6 +34,8 @@ type scenario struct {
 	// want are the alerts, with some of their labels, that fire after within minutes (default: 30), until the cause ends.
 	want   []string
 	within int
+	// lingers is how many minutes longer than usual the alerts may last after the cause has ended.
+	lingers int
 	// also matches the names of other alerts that may fire meanwhile.
 	also string
 }
@@ -42,7 +43,7 @@ type scenario struct {
 type cause func(*cluster) (end func())
 
 func (s scenario) ends() int    { return begins + cmp.Or(s.lasts, duration) }
-func (s scenario) minutes() int { return s.ends() + recovery }
+func (s scenario) minutes() int { return s.ends() + recovery + s.lingers }
 
 func (s scenario) play(c *cluster) {
 	if s.fromStart != nil {
@@ -71,6 +72,15 @@ const (
 
 func failing(service string) []string {
 	return []string{fmt.Sprintf("UnderlayOpenStackRequestsFailing{openstack_service=%q}", service)}
+}
+
+func lost(reason string) []string {
+	return []string{fmt.Sprintf("UnderlayTrafficOrDataLost{reason=%q}", reason)}
+}
+
+// down returns a critical alert for the Service shop/web.
+func down(alert string) []string {
+	return []string{alert + `{namespace="shop",service="web",severity="critical"}`}
 }
 
 func stuck(rpc, object string) []string {
@@ -131,12 +141,26 @@ var scenarios = map[string]scenario{
 			c.addNode(4)
 		}
 	}},
-	"route limit": {job: manager, want: []string{"UnderlayRouteLimitReached{}", "UnderlayRoutesMissing{}"}, cause: func(c *cluster) func() {
+	"route limit": {job: manager, want: []string{"UnderlayRouteLimitReached{}"}, cause: func(c *cluster) func() {
 		for i := len(c.servers); i <= maxRoutes; i++ {
 			c.cloud.Boot(fmt.Sprint("node-", i))
 			c.addNode(i)
 		}
 		return func() { c.deleteNode("node-0") }
+	}},
+	"address pair limit": {job: manager, want: []string{"UnderlayRoutesMissing{}"}, cause: func(c *cluster) func() {
+		port := c.cloud.Boot("node-3").PortIDs[0]
+		var pairs []simulator.AddressPairState
+		for i := range 10 {
+			pairs = append(pairs, simulator.AddressPairState{IPAddress: fmt.Sprint("192.0.2.", i+1)})
+		}
+		c.cloud.SetAddressPairs(port, pairs...)
+		c.addNode(3)
+		return func() { c.cloud.SetAddressPairs(port) }
+	}},
+	"router disabled": {job: manager, want: []string{"UnderlayRoutesMissing{}"}, within: 12, cause: func(c *cluster) func() {
+		c.cloud.SetRouterEnabled(c.cloud.RouterID, false)
+		return func() { c.cloud.SetRouterEnabled(c.cloud.RouterID, true) }
 	}},
 	"conflicting route": {job: manager, want: []string{"UnderlayRoutesContested{}"}, cause: func(c *cluster) func() {
 		c.cloud.SetPortFixedIPs(c.cloud.AddPort(simulator.PortSpec{NetworkID: c.cloud.Nodes.ID}), "10.0.9.9")
@@ -144,13 +168,27 @@ var scenarios = map[string]scenario{
 		c.cloud.SetRoutes(c.cloud.RouterID, append(routes, simulator.RouteState{Destination: "10.244.0.0/24", NextHop: "10.0.9.9"}))
 		return func() { c.cloud.SetRoutes(c.cloud.RouterID, routes) }
 	}},
-	"provisioner runs twice": {
-		job: manager, within: 50, want: []string{"UnderlayRoutesRemoved{}", "UnderlayAddressPairsRemoved{}", "UnderlaySecurityGroupsRemoved{}"},
+	"provisioner runs": {
+		job: manager, within: 15, lasts: harmWindow - 1, cause: func(c *cluster) func() { c.runProvisioner(); return nil },
+		want: []string{"UnderlayRoutesRemoved{}", "UnderlayAddressPairsRemoved{}", "UnderlaySecurityGroupsRemoved{}"},
+	},
+	"provisioner runs repeatedly": {
+		job: manager, within: 15, want: []string{"UnderlayRoutesRemoved{}", "UnderlayAddressPairsRemoved{}", "UnderlaySecurityGroupsRemoved{}"},
 		cause: func(c *cluster) func() {
-			c.runProvisioner()
-			sleep(35)
-			c.runProvisioner()
+			for range 3 {
+				c.runProvisioner()
+				sleep(20)
+			}
 			return nil
+		},
+	},
+	"pod routes turned off": {
+		job: manager, want: lost("PodRoutesOff"), within: 6, lingers: harmWindow,
+		fromStart: func(c *cluster) func() { c.clusterCIDR = ""; return nil },
+		cause: func(c *cluster) func() {
+			c.cloud.Boot("node-3")
+			c.addNode(3)
+			return func() { c.deleteNode("node-3") }
 		},
 	},
 
@@ -159,21 +197,18 @@ var scenarios = map[string]scenario{
 		c.addService("api", nil)
 		return func() { c.cloud.SetLoadBalancerQuota(c.cloud.ProjectID(), "load_balancer", -1) }
 	}},
-	"load balancer in ERROR": {job: manager, want: []string{"UnderlayLoadBalancersFailed{}"}, within: 35, also: "UnderlayServiceNotReady", cause: func(c *cluster) func() {
+	"load balancer in ERROR": {job: manager, want: []string{"UnderlayLoadBalancersFailed{}"}, within: 35, cause: func(c *cluster) func() {
 		id := c.cloud.LoadBalancers()[0].ID
-		c.cloud.AddFault(simulator.Fault{Match: "DELETE *", Status: 409})
+		c.cloud.SetLoadBalancerOpenConnections(id, 3)
 		c.cloud.SetLoadBalancerStatus(id, "ERROR")
-		return func() {
-			c.cloud.SetLoadBalancerStatus(id, "ACTIVE")
-			c.cloud.ClearFaults()
-		}
+		return func() { c.cloud.SetLoadBalancerStatus(id, "ACTIVE") }
 	}},
-	"no healthy member": {job: manager, want: []string{`UnderlayLoadBalancersWithoutMembers{namespace="shop",service="web"}`}, cause: func(c *cluster) func() {
+	"no healthy member": {job: manager, want: down("UnderlayLoadBalancersWithoutMembers"), within: 9, cause: func(c *cluster) func() {
 		id := c.cloud.LoadBalancers()[0].ID
 		c.cloud.SetLoadBalancerOperatingStatus(id, "ERROR")
 		return func() { c.cloud.SetLoadBalancerOperatingStatus(id, "ONLINE") }
 	}},
-	"disabled load balancer": {job: manager, want: []string{`UnderlayServiceOffline{namespace="shop",service="web"}`}, cause: func(c *cluster) func() {
+	"disabled load balancer": {job: manager, want: down("UnderlayServiceOffline"), within: 9, cause: func(c *cluster) func() {
 		id := c.cloud.LoadBalancers()[0].ID
 		c.cloud.EditLoadBalancer(id, simulator.Attributes{"admin_state_up": false})
 		return func() { c.cloud.EditLoadBalancer(id, simulator.Attributes{"admin_state_up": true}) }
@@ -183,6 +218,18 @@ var scenarios = map[string]scenario{
 		c.cloud.SetLoadBalancerStatus(id, "PENDING_UPDATE")
 		return func() { c.cloud.SetLoadBalancerStatus(id, "ACTIVE") }
 	}},
+	"status overwritten": {job: manager, want: []string{`UnderlayServiceNotReady{namespace="shop",service="web"}`}, cause: func(c *cluster) func() {
+		var stopped atomic.Bool
+		var running sync.WaitGroup
+		running.Go(func() {
+			for ; !stopped.Load(); time.Sleep(10 * time.Second) {
+				kubetest.Update(c.t, c.api.CoreV1().Services("shop"), "web", func(s *v1.Service) {
+					s.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: "192.168.77.10"}}
+				})
+			}
+		})
+		return func() { stopped.Store(true); running.Wait() }
+	}},
 	"finalizer rejected": {job: manager, want: []string{`UnderlayServiceNotReady{namespace="shop",service="api"}`}, cause: func(c *cluster) func() {
 		var repaired atomic.Bool
 		c.api.(*fake.Clientset).PrependReactor("patch", "services", func(clienttesting.Action) (bool, runtime.Object, error) {
@@ -191,13 +238,62 @@ var scenarios = map[string]scenario{
 		c.addService("api", nil)
 		return func() { repaired.Store(true) }
 	}},
-	"scaled to zero": {job: manager, cause: func(c *cluster) func() {
-		kubetest.Create(c.t, c.api.DiscoveryV1().EndpointSlices("shop"), &discovery.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{discovery.LabelServiceName: "web"}},
+	"no pods": {job: manager, want: []string{`UnderlayServiceWithoutPods{namespace="shop",service="web",severity="info"}`}, cause: func(c *cluster) func() {
+		c.setPods("web", false, 0)
+		return func() { c.setPods("web", true, 0) }
+	}},
+	"pods are Pending": {job: manager, want: down("UnderlayLoadBalancersWithoutMembers"), within: 9, cause: func(c *cluster) func() {
+		c.setPods("web", false, 2)
+		return func() { c.setPods("web", true, 0) }
+	}},
+	"pods of a new Service are Pending": {job: manager, want: []string{`UnderlayLoadBalancersWithoutMembers{service="api",severity="warning"}`}, cause: func(c *cluster) func() {
+		c.addService("api", nil)
+		c.setPods("api", false, 2)
+		return func() { c.setPods("api", true, 0) }
+	}},
+	"amphora dies without capacity": {job: manager, want: down("UnderlayServiceDown"), within: 9, lingers: 60, cause: withoutCapacity(func(c *cluster, id string) {
+		c.cloud.StartHealthManager()
+		c.cloud.KillAmphora(id)
+	})},
+	"load balancer deleted without capacity": {job: manager, want: down("UnderlayServiceDown"), within: 9, lingers: 60, cause: withoutCapacity(func(c *cluster, id string) {
+		c.cloud.DeleteLoadBalancer(id)
+	})},
+	"load balancer deleted": {job: manager, want: lost("LoadBalancerGone"), within: 9, lasts: harmWindow - 1, cause: func(c *cluster) func() {
+		c.cloud.DeleteLoadBalancer(c.cloud.LoadBalancers()[0].ID)
+		return nil
+	}},
+	"listener deleted repeatedly": {job: manager, want: lost("LoadBalancerRepairedRepeatedly"), within: 18, lingers: 10, cause: func(c *cluster) func() {
+		for range duration / 5 {
+			c.cloud.DeleteLoadBalancerPart(c.cloud.LoadBalancers()[0].Listeners[0].ID)
+			sleep(5)
+		}
+		return nil
+	}},
+	"floating IP deleted": {
+		job: manager, want: []string{`UnderlayServiceAddressChanged{namespace="shop",service="web",old_address!="",new_address!=""}`}, within: 5,
+		cause: func(c *cluster) func() {
+			address := func() string {
+				return kubetest.Get(c.t, c.api.CoreV1().Services("shop"), "web").Status.LoadBalancer.Ingress[0].IP
+			}
+			must(c.t, c.cloud.Run(c.t, "openstack floating ip delete "+address()))
+			c.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: c.cloud.External.ID, ProjectID: "another"}) // takes the address
+			return func() {
+				accepted := address()
+				kubetest.Update(c.t, c.api.CoreV1().Services("shop"), "web", func(s *v1.Service) {
+					s.Annotations["loadbalancer.openstack.org/load-balancer-ip"] = accepted
+				})
+			}
+		},
+	},
+	"renewal rejected": {job: manager, want: []string{`UnderlayServiceNotReady{service="api",severity="warning"}`}, cause: func(c *cluster) func() {
+		c.addTLSService(year)
+		sleep(5)
+		kubetest.Update(c.t, c.api.CoreV1().Secrets("shop"), "tls", func(s *v1.Secret) {
+			s.Data[v1.TLSCertKey] = c.newCertificate(year)[v1.TLSCertKey]
 		})
-		id := c.cloud.LoadBalancers()[0].ID
-		c.cloud.SetLoadBalancerOperatingStatus(id, "ERROR")
-		return func() { c.cloud.SetLoadBalancerOperatingStatus(id, "ONLINE") }
+		return func() {
+			kubetest.Update(c.t, c.api.CoreV1().Secrets("shop"), "tls", func(s *v1.Secret) { s.Data = c.newCertificate(year) })
+		}
 	}},
 	"manager's cloud.conf invalid": {job: manager, cause: breakCloudConf, want: []string{"UnderlayCloudConfInvalid{}"}},
 	"driver's cloud.conf invalid":  {job: driver, cause: breakCloudConf, want: []string{"UnderlayCloudConfInvalid{}"}},
@@ -223,6 +319,15 @@ var scenarios = map[string]scenario{
 		sleep(1)
 		c.cloud.SetVolumePace(simulator.VolumePace{})
 		c.runJobs(10) // other attachments succeed
+		return nil
+	}},
+	"volume detached by hand": {job: driver, want: lost("VolumeDetachedExternally"), within: 16, lasts: harmWindow + 5, cause: func(c *cluster) func() {
+		id := c.createVolume("data")
+		c.attach(id, 0)
+		must(c.t, c.cloud.Run(c.t, fmt.Sprintf("openstack server remove volume %s %s", c.servers[0].ID, id)))
+		sleep(10) // until external-attacher lists the volumes
+		retry(c, c.driver.ListVolumes, &csi.ListVolumesRequest{})
+		c.attach(id, 0)
 		return nil
 	}},
 	"server locked": {job: driver, want: stuck("ControllerUnpublishVolume", dataClaim), cause: func(c *cluster) func() {
@@ -293,6 +398,15 @@ func outage(status int, services ...string) cause {
 	}
 }
 
+// withoutCapacity damages the load balancer of shop/web while Nova has no room for an amphora.
+func withoutCapacity(damage func(c *cluster, id string)) cause {
+	return func(c *cluster) func() {
+		c.cloud.SetAmphoraBootFault(simulator.BootWithoutHost)
+		damage(c, c.cloud.LoadBalancers()[0].ID)
+		return func() { c.cloud.SetAmphoraBootFault(simulator.NoBootFault) }
+	}
+}
+
 func deleteCredential(c *cluster) func() {
 	c.cloud.DeleteApplicationCredential(c.credentialID)
 	return c.rotateCredential
@@ -352,7 +466,6 @@ func healthyManager(c *cluster) func() {
 	sleep(120)
 	c.briefFaults()
 	sleep(240)
-	c.runProvisioner()
 	return nil
 }
 

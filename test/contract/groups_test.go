@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	responses "underlay/internal/cloud"
 	"underlay/internal/testing/skip"
-	"underlay/internal/timestamp"
 )
 
 // rule sends POST /v2.0/security-group-rules for ingress.
@@ -99,9 +99,9 @@ var groupCases = []contractCase{
 		group := c.createdGroup(t)
 		list := "/v2.0/security-groups?fields=created_at&fields=security_group_rules&id=" + group.text("security_group.id")
 		listed := c.call(t, http.MethodGet, "network", list, nil).want(t, http.StatusOK)
-		created := timestamp.Parse(listed.text("security_groups.0.created_at"))
+		created := responses.ParseTime(listed.text("security_groups.0.created_at"))
 		for _, rule := range []string{"security_groups.0.security_group_rules.0", "security_groups.0.security_group_rules.1"} {
-			at, description := timestamp.Parse(listed.text(rule+".created_at")), listed.text(rule+".description")
+			at, description := responses.ParseTime(listed.text(rule+".created_at")), listed.text(rule+".description")
 			if created.IsZero() || at.Sub(created).Abs() > 2*time.Second || description != "" {
 				t.Errorf("got a rule from %v with the description %q in a group from %v", at, description, created)
 			}

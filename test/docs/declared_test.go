@@ -11,16 +11,16 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"underlay/internal/confwatch"
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
+	"underlay/pkg/config/confwatch"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
-	"underlay/pkg/volumes"
 	"underlay/pkg/volumes/controller"
+	"underlay/pkg/volumes/csimetrics"
 )
 
 // runbooks are what somebody reads at night, with the events that each explains.
@@ -30,9 +30,9 @@ var runbooks = []struct {
 	// others are reasons of Kubernetes itself, or of a condition, or of a condition.
 	others []string
 }{
-	{"docs/how-to/routes-do-not-work.md", slices.Concat(instances.Events, routes.Events), []string{"FailedToCreateRoute"}},
-	{"docs/how-to/load-balancers-do-not-work.md", slices.Concat(signals.Events, confwatch.Events), []string{"Provisioning", "WaitingForNodes", "Failed", "NotChecked", "DeletionFailed"}},
-	{"docs/how-to/volumes-do-not-work.md", slices.Concat(controller.Events(), confwatch.Events), nil},
+	{"docs/how-to/troubleshoot-nodes-and-routes.md", slices.Concat(instances.Events, routes.Events), []string{"FailedToCreateRoute"}},
+	{"docs/how-to/troubleshoot-load-balancers.md", slices.Concat(signals.Events, confwatch.Events), []string{"Provisioning", "WaitingForNodes", "Failed", "NotChecked", "DeletionFailed"}},
+	{"docs/how-to/troubleshoot-volumes.md", slices.Concat(controller.Events(), confwatch.Events), nil},
 }
 
 // TestRunbook_EveryWarning: a runbook names each warning, or links to the event reference, which has an action for it.
@@ -78,7 +78,7 @@ func declaredMetrics(t *testing.T) map[string]bool {
 	for _, m := range instances.Metrics() {
 		declared[m.Name] = true
 	}
-	for _, m := range slices.Concat(openstack.Metrics(), signals.Metrics(), volumes.Metrics(), []telemetry.Metric{confwatch.Metric}) {
+	for _, m := range slices.Concat(openstack.Metrics(), signals.Metrics(), csimetrics.Metrics(), []telemetry.Metric{confwatch.Metric, telemetry.WarningsMetric}) {
 		declared[m.Name] = true
 	}
 	routes.RegisterMetrics()

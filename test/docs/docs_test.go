@@ -92,17 +92,13 @@ var (
 	imageLink  = regexp.MustCompile(`(?:src|href)="([^"]+)"`)
 	inlineCode = regexp.MustCompile("`([^`]+)`")
 	mdLink     = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
-	htmlAnchor = regexp.MustCompile(`<a id="([^"]+)">`)
 	notInSlug  = regexp.MustCompile(`[^\p{L}\p{N}_\- ]`)
 )
 
-// anchors are the ids that GitHub gives the page's headings, and those that the page keeps for renamed headings.
+// anchors are the ids that GitHub gives the page's headings.
 func (p page) anchors() map[string]bool {
 	found := map[string]bool{}
 	for _, line := range p.prose {
-		for _, match := range htmlAnchor.FindAllStringSubmatch(line, -1) {
-			found[match[1]] = true
-		}
 		hashes, title, ok := strings.Cut(line, " ")
 		if !ok || hashes == "" || strings.Trim(hashes, "#") != "" {
 			continue
@@ -232,7 +228,7 @@ func check(root *cobra.Command, words []string) error {
 	return command.ParseFlags(rest)
 }
 
-var treePath = regexp.MustCompile(`(?:^|[\s=])((?:manifests|docs|pkg|internal|cmd|hack|test)/[A-Za-z0-9_./*-]*[A-Za-z0-9_/*])`)
+var treePath = regexp.MustCompile(`(?:^|[\s=])((?:manifests|docs|pkg|cli|internal|cmd|hack|test)/[A-Za-z0-9_./*-]*[A-Za-z0-9_/*])`)
 
 // TestPathsExist: what commands and prose name as a file of this tree is there.
 func TestPathsExist(t *testing.T) {

@@ -31,7 +31,7 @@ func TestFailures_EachHasATest(t *testing.T) {
 
 // TestUsersPages_NameNoTestsOrCommits: a user has releases. A command that measures a figure may select tests.
 func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
-	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|docs/(how-to|reference|tutorial)/)`)
+	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|examples/migrations/|docs/(how-to|reference|tutorial)/)`)
 	commits := lists.Map(releases.All(), releases.Release.ShortCommit)
 	named := regexp.MustCompile("`Test[A-Z]\\w+`|" + strings.Join(commits, "|"))
 	for _, p := range pages(t) {
@@ -41,17 +41,12 @@ func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
 	}
 }
 
-// TestGuides_NoReleaseHistory: releases appear only in the upgrade notes, and in a link to their warnings about data.
+// TestGuides_NoReleaseHistory: the manual describes the current release. Earlier ones appear only in the changelog.
 func TestGuides_NoReleaseHistory(t *testing.T) {
-	release := regexp.MustCompile(`(Underlay|[Rr]elease)\s0\.\d+|\s0\.[1-9]\d*\.\d+`)
+	release := regexp.MustCompile(`(Underlay|[Rr]elease)\s0\.\d+|\s0\.[1-9]\d*\.\d+|early releases?`)
 	for _, p := range pages(t) {
-		if !p.onSite() || p.path == "docs/reference/upgrade-notes.md" {
-			continue
-		}
-		for paragraph := range strings.SplitSeq(strings.Join(p.prose, "\n"), "\n\n") {
-			if found := release.FindString(paragraph); found != "" && !strings.Contains(paragraph, "upgrade-notes.md#check-your-backups") {
-				t.Errorf("%s names a release: %q", p.path, found)
-			}
+		if found := release.FindString(strings.Join(p.prose, "\n")); found != "" && p.onSite() {
+			t.Errorf("%s names a release: %q", p.path, found)
 		}
 	}
 }

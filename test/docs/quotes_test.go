@@ -33,6 +33,7 @@ var quotedOfOthers = map[string]string{
 // filledIn are quotes in which a part that varies has one of its values.
 var filledIn = map[string]string{
 	"no IPv4 next hop": "no … next hop", "no IPv6 next hop": "no … next hop",
+	"is still reserved": "is still …", "is still attaching": "is still …",
 	"The operating status of load balancer … is DEGRADED": "The operating status of load balancer … is …",
 }
 
@@ -44,7 +45,7 @@ func TestQuotes_ExistInCode(t *testing.T) {
 		t.Fatal("what nobody says is found")
 	}
 	used := map[string]bool{}
-	for _, name := range []string{"docs/how-to/load-balancers-do-not-work.md", "docs/how-to/routes-do-not-work.md", "docs/how-to/volumes-do-not-work.md"} {
+	for _, name := range []string{"docs/how-to/troubleshoot-load-balancers.md", "docs/how-to/troubleshoot-nodes-and-routes.md", "docs/how-to/troubleshoot-volumes.md"} {
 		quotes := quoted(t, name)
 		if len(quotes) < 12 {
 			t.Errorf("%s: found only %d quotes", name, len(quotes))
@@ -119,7 +120,7 @@ var verb = regexp.MustCompile(`%[-+# 0-9.]*[a-zA-Z]`)
 func spoken(t *testing.T) speech {
 	t.Helper()
 	var all speech
-	for _, folder := range []string{"pkg", "internal"} {
+	for _, folder := range []string{"cli", "pkg", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, folder), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 				return err

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/internal/gocommand"
+	"underlay/sandbox/gocommand"
 )
 
 // The demo and the tests share their compiled packages with Kubernetes only if all have the same flags.
@@ -28,7 +28,7 @@ func TestMakefile_OptimizesWhatIsShipped(t *testing.T) {
 
 func TestMakefile_TestPackages(t *testing.T) {
 	out, err := runHollow(t, "make test PACKAGES=./pkg/routes")
-	if err != nil || !strings.Contains(out, "-- ./pkg/routes with") || !strings.Contains(out, "-N -l") || strings.Contains(out, "controlplane") {
+	if err != nil || !strings.Contains(out, "-count=1 ./pkg/routes ||") || !strings.Contains(out, "-N -l") || strings.Contains(out, "controlplane") {
 		t.Errorf("got %v, want only the tests of pkg/routes, with the flags of the demo:\n%s", err, out)
 	}
 }
@@ -49,8 +49,7 @@ func TestMakefile_ReleaseTests(t *testing.T) {
 }
 
 func TestCI_RunsWhatMakeTestLeaves(t *testing.T) {
-	const cloud = "command -p mkdir -p .cache/underlay/openstack; : >.cache/underlay/openstack/openstack.env; "
-	out, err := runHollow(t, cloud+".ci/run")
+	out, err := runHollow(t, runCI)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -201,11 +201,7 @@ func (c *cluster) upstreamBalancer(name string) simulator.LoadBalancerState {
 	c.Edit(name, func(s *corev1.Service) {
 		s.Annotations = map[string]string{shared.Annotation + "load-balancer-id": b.ID, shared.Annotation + "load-balancer-address": ip.Address}
 		s.Finalizers = []string{"service.kubernetes.io/load-balancer-cleanup"}
+		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip.Address}}
 	})
-	s = c.Service(name)
-	s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip.Address}}
-	if _, err := c.Client.CoreV1().Services(s.Namespace).UpdateStatus(c.t.Context(), s, metav1.UpdateOptions{}); err != nil {
-		c.t.Fatal(err)
-	}
 	return b
 }

@@ -69,7 +69,7 @@ func TestEdits_NotSilent(t *testing.T) {
 	}
 	prints("underlay explain web", "[LoadBalancer] create-monitor", true)
 	prints("underlay explain", "[BlockStorage] ignore-volume-az", true)
-	prints("underlay status", "kubectl -n kube-system rollout restart deployment/ccm", true)
+	prints("underlay status", "docs/how-to/change-cloud-conf.md", true)
 	events, err := w.Client.CoreV1().Events("").List(t.Context(), metav1.ListOptions{FieldSelector: "reason=RestartNeeded,type=Warning"})
 	if err != nil || len(events.Items) != 2 || strings.Contains(events.Items[0].Message+events.Items[1].Message, "77") {
 		t.Errorf("want one warning of each program, without values; got %v, %v", events, err)

@@ -51,21 +51,33 @@ func (o *operator) wantNoNode(name string) {
 
 func noProviderID(o *operator) {
 	o.register("plain", "")
-	o.shell.Fix("node/plain", "kubectl taint")
+	o.shell.FixByManual("node/plain", "kubectl taint", "NODE", "plain")
 	o.shell.Works("node/plain")
+}
+
+// setReady sets the Ready condition of a node, which its kubelet would do.
+func (o *operator) setReady(name string, status corev1.ConditionStatus) {
+	o.shell.Run("kubectl patch node " + name + ` --subresource=status -p '{"status":{"conditions":[{"type":"Ready","status":"` + string(status) + `"}]}}'`)
+}
+
+// fixUnreachable follows a fix that is printed only while the first node is unreachable.
+func (o *operator) fixUnreachable(contains string) {
+	o.setReady("node-1", corev1.ConditionUnknown)
+	o.shell.Fix(firstNode, contains)
+	o.setReady("node-1", corev1.ConditionTrue)
 }
 
 func haltedServer(o *operator) {
 	for status, verb := range map[string]string{"SHUTOFF": "start", "SUSPENDED": "resume", "SHELVED_OFFLOADED": "unshelve", "RESCUE": "unrescue"} {
 		o.Cloud.SetServerStatus(o.Member("node-1").ServerID, status)
-		o.shell.Fix(firstNode, "server "+verb)
+		o.fixUnreachable("server " + verb)
 		o.shell.Works(firstNode)
 	}
 }
 
 func unpluggedPort(o *operator) {
 	o.Cloud.SetPortStatus(o.Member("node-1").PortID, "DOWN")
-	o.shell.Fix(firstNode, "server reboot --hard")
+	o.fixUnreachable("server reboot --hard")
 	o.shell.Works(firstNode)
 }
 
@@ -90,7 +102,8 @@ func rebuiltMachine(o *operator) {
 	cidr := o.node("rebuilt").Spec.PodCIDR
 	o.Cloud.SetAddressPairs(server.PortIDs[0], simulator.AddressPairState{IPAddress: cidr})
 	o.Cloud.SetRoutes(o.RouterID, append(o.Cloud.Router(o.RouterID).Routes, simulator.RouteState{Destination: cidr, NextHop: server.Addresses[0]}))
-	o.shell.Fix("node/rebuilt", "kubectl drain")
+	o.shell.FixByManual("node/rebuilt", "kubectl drain", "NODE", "rebuilt")
+	o.shell.FixByManual("node/rebuilt", "kubectl delete node", "NODE", "rebuilt")
 	o.wantNoNode("rebuilt")
 }
 
@@ -98,22 +111,22 @@ func rebuiltMachine(o *operator) {
 func deletedServer(o *operator) {
 	o.Remove("node-2")
 	if len(o.node("node-2").Status.VolumesAttached) > 0 {
-		o.shell.Fix("node/node-2", "out-of-service")
+		o.shell.Run("kubectl taint nodes node-2 --overwrite node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
 	}
-	o.shell.Fix("node/node-2", "delete node")
+	o.shell.FixByManual("node/node-2", "kubectl delete node", "NODE", "node-2")
 	o.wantNoNode("node-2")
 }
 
 func shadowingSubnet(o *operator) {
 	other := o.Cloud.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{o.node("node-1").Spec.PodCIDR}})
 	o.Cloud.AttachSubnet(o.RouterID, other.SubnetIDs[0])
-	o.shell.Fix(firstNode, "router remove subnet")
+	o.shell.FixByManual(firstNode, "router remove subnet", "ROUTER", o.RouterID, "SUBNET", other.SubnetIDs[0])
 	o.shell.Works(firstNode)
 }
 
 func bypassingHostRoute(o *operator) {
 	o.shell.Run("openstack subnet set --host-route destination=10.0.0.0/8,gateway=192.168.11.200 " + o.SubnetIDs[0])
-	o.shell.Fix(firstNode, "subnet unset --host-route")
+	o.shell.FixByManual(firstNode, "subnet unset --host-route", "CIDR", "10.0.0.0/8", "ADDRESS", "192.168.11.200", "SUBNET", o.SubnetIDs[0])
 	o.shell.Works(firstNode)
 }
 
@@ -159,13 +172,15 @@ func wrongGateway(o *operator) {
 	routes := o.Cloud.Router(o.RouterID).Routes
 	o.detachRouter()
 	o.shell.Run("openstack subnet set --gateway none " + o.SubnetIDs[0])
-	for _, tt := range []struct{ router, gateway string }{{"192.168.11.1", "192.168.11.1"}, {"192.168.11.254", ""}} {
+	for _, tt := range []struct{ router, command, gateway string }{
+		{"192.168.11.1", "subnet set --gateway ROUTER_ADDRESS", "192.168.11.1"}, {"192.168.11.254", "subnet set --gateway none", ""},
+	} {
 		if len(o.Cloud.Router(o.RouterID).Interfaces) > 0 {
 			o.detachRouter()
 		}
 		o.shell.Run("openstack router add port " + o.RouterID + " " + o.Cloud.AddPort(simulator.PortSpec{NetworkID: o.NetworkID, FixedIPs: []string{tt.router}}))
 		o.Cloud.SetRoutes(o.RouterID, routes)
-		o.shell.Fix(firstNode, "subnet set --gateway")
+		o.shell.FixByManual(firstNode, tt.command, "ROUTER_ADDRESS", tt.router, "SUBNET", o.SubnetIDs[0])
 		o.shell.Works(firstNode)
 		if !slices.ContainsFunc(o.Cloud.Networks(), func(n simulator.NetworkState) bool { return n.ID == o.NetworkID && n.Subnets[0].Gateway == tt.gateway }) {
 			o.t.Errorf("got %v, want the gateway %q", o.Cloud.Networks(), tt.gateway)
@@ -180,10 +195,7 @@ func (o *operator) storeCloudConf(conf string) {
 
 func wrongRouterID(o *operator) {
 	o.storeCloudConf(strings.ReplaceAll(o.CloudConf(), o.RouterID, "22222222-2222-4222-8222-222222222222"))
-	o.shell.Fix(firstNode, "rollout restart")
-	if pod := kubetest.Get(o.t, o.Client.AppsV1().Deployments(metav1.NamespaceSystem), "ccm").Spec.Template; len(pod.Annotations) == 0 {
-		o.t.Error("the controller manager was not restarted")
-	}
+	o.shell.Fix(firstNode, "correct router-id")
 }
 
 func routesTurnedOff(o *operator) {
@@ -192,7 +204,7 @@ func routesTurnedOff(o *operator) {
 	o.patchNode("node-1", map[string]any{"status": map[string]any{"conditions": []corev1.NodeCondition{
 		{Type: corev1.NodeReady, Status: corev1.ConditionTrue}, {Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue, Reason: "NoRouteCreated"},
 	}}})
-	o.shell.Fix(firstNode, "patch node")
+	o.shell.FixByManual(firstNode, "kubectl patch node", "NODE", "node-1")
 	o.shell.Works(firstNode)
 	o.Untainted("node-1")
 }

@@ -29,7 +29,6 @@ func serviceOutages(o *operator) {
 	o.expose("web", nil, "enable-health-monitor=true")
 	o.shell.Works(web)
 	address := o.Address("web")
-	o.outage("invalid annotation", invalidAnnotation)
 	o.stopController()
 	o.outage("other clients allowed", otherClients)
 	o.outage("load balancer in ERROR", failedBalancer)
@@ -74,8 +73,6 @@ func (o *operator) wrongSettings() {
 		name, annotations, fix string
 		change                 func(*corev1.ServiceSpec)
 	}{
-		{"http-on-443", "x-forwarded-for=true", "port.443.protocol=https", func(s *corev1.ServiceSpec) { s.Ports[0].Port = 443 }},
-		{"http-to-tls", "port.80.protocol=http", "tls-to-members=true", func(s *corev1.ServiceSpec) { s.Ports[0].TargetPort = intstr.FromString("https") }},
 		{"other-subnet", "subnet-id=" + apart[0] + " member-subnet-id=" + apart[0], "member-subnet-id=" + o.SubnetIDs[0], nil},
 		{"local-without-monitor", "enable-health-monitor=false", "enable-health-monitor=true", local},
 	} {
@@ -88,22 +85,17 @@ func (o *operator) wrongSettings() {
 	}
 }
 
-// invalidAnnotation has an editor that corrects the value.
-func invalidAnnotation(o *operator) {
-	o.shell.Run("kubectl annotate --overwrite " + web + " " + shared.Annotation + "enable-health-monitor=maybe")
-	o.shell.With(`KUBE_EDITOR=sed -i 's/: maybe$/: "true"/'`).Fix(web, "edit service web")
-	o.shell.Works(web)
-}
-
 func otherClients(o *operator) {
 	o.Cloud.EditLoadBalancer(o.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []string{"10.9.9.9/32"}})
 	o.shell.Fix(web, "--allowed-cidr "+clients)
 	o.shell.Works(web)
 }
 
+// failedBalancer runs the command of the manual, because explain prints none for a load balancer that may still serve.
 func failedBalancer(o *operator) {
 	o.Cloud.SetLoadBalancerStatus(o.balancer().ID, "ERROR")
-	o.admin().Fix(web, "failover")
+	o.shell.Fix(web, "#fail-over-a-load-balancer")
+	o.admin().Run("openstack loadbalancer failover --wait " + o.balancer().ID)
 	o.shell.Works(web)
 }
 
@@ -139,7 +131,7 @@ func isolatedRouter(o *operator) {
 	o.shell.Works(web)
 }
 
-// failedParts leaves it to the controller manager to create them again.
+// failedParts runs the commands of the manual, and leaves it to the controller manager to create the parts again.
 func failedParts(o *operator) {
 	b := o.balancer()
 	pool := b.Pools[0]
@@ -153,7 +145,11 @@ func failedParts(o *operator) {
 		{"listener", b.Listeners[0].ID, func() bool { return len(o.balancer().Listeners) == 0 }},
 	} {
 		o.Cloud.SetLoadBalancerStatus(part.id, "ERROR")
-		if o.shell.Fix(web, part.kind+" delete"); !part.gone() {
+		arguments := part.id
+		if part.kind == "member" {
+			arguments = pool.ID + " " + part.id
+		}
+		if o.shell.Run("openstack loadbalancer " + part.kind + " delete --wait " + arguments); !part.gone() {
 			o.t.Fatalf("the %s is still there", part.kind)
 		}
 	}

@@ -34,12 +34,7 @@ func TestManual_Applies(t *testing.T) {
 	w := newCluster(t, sandbox.Options{})
 	api := w.anyKind()
 	api.defineSnapshots()
-	// Pods need this account, and the demo's Kubernetes has no controller that creates it.
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
-	_, err := w.Client.CoreV1().ServiceAccounts(metav1.NamespaceDefault).Create(t.Context(), account, metav1.CreateOptions{})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
-		t.Fatal(err)
-	}
+	w.addDefaultAccount()
 
 	applied := 0
 	for _, m := range manual.Manifests(t, "../..") {
@@ -58,6 +53,16 @@ func TestManual_Applies(t *testing.T) {
 	misspelt, err := manual.Objects("apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec: {ports: [{port: 80}], selektor: {app: web}}")
 	if err != nil || api.create(misspelt[0], metav1.DryRunAll) == nil {
 		t.Errorf("an unknown field is admitted: %v", err)
+	}
+}
+
+// addDefaultAccount creates the ServiceAccount that pods need. The demo's Kubernetes has no controller that does.
+func (c *cluster) addDefaultAccount() {
+	c.t.Helper()
+	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	_, err := c.Client.CoreV1().ServiceAccounts(metav1.NamespaceDefault).Create(c.t.Context(), account, metav1.CreateOptions{})
+	if err != nil && !apierrors.IsAlreadyExists(err) {
+		c.t.Fatal(err)
 	}
 }
 
@@ -91,13 +96,18 @@ func (a *anyKind) discover() error {
 // create validates strictly, as kubectl does. Every object goes into the namespace default, since a page need not create
 // its own.
 func (a *anyKind) create(object *unstructured.Unstructured, dryRun ...string) error {
+	return a.createIn(metav1.NamespaceDefault, object, dryRun...)
+}
+
+// createIn is create for another namespace.
+func (a *anyKind) createIn(namespace string, object *unstructured.Unstructured, dryRun ...string) error {
 	kind := object.GroupVersionKind()
 	mapping, err := a.kinds.RESTMapping(kind.GroupKind(), kind.Version)
 	if err != nil {
 		return err
 	}
 	if mapping.Scope.Name() == meta.RESTScopeNameNamespace {
-		object.SetNamespace(metav1.NamespaceDefault)
+		object.SetNamespace(namespace)
 	}
 	options := metav1.CreateOptions{DryRun: dryRun, FieldValidation: metav1.FieldValidationStrict}
 	_, err = a.client.Resource(mapping.Resource).Namespace(object.GetNamespace()).Create(a.t.Context(), object, options)

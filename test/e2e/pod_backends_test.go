@@ -19,18 +19,16 @@ func TestPodBackends_OutsidePodCIDR(t *testing.T) {
 	o := newOperator(t)
 	o.readyPod(o.node("node-1"))
 	pods := o.Client.CoreV1().Pods(metav1.NamespaceDefault)
-	pod := kubetest.Get(t, pods, "web-node-1")
-	pod.Status.PodIP, pod.Status.PodIPs = fromPool, []corev1.PodIP{{IP: fromPool}}
-	if _, err := pods.UpdateStatus(t.Context(), pod, metav1.UpdateOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	kubetest.Update(t, pods, "web-node-1", func(pod *corev1.Pod) {
+		pod.Status.PodIP, pod.Status.PodIPs = fromPool, []corev1.PodIP{{IP: fromPool}}
+	})
 	o.expose("web", func(s *corev1.ServiceSpec) { s.AllocateLoadBalancerNodePorts = new(false) })
 
 	o.Until(2*time.Minute, "the Service has the warning", func(ctx context.Context) bool {
 		events, err := o.Client.CoreV1().Events(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{FieldSelector: "reason=" + spec.PodsOutsidePodCIDR})
 		return err == nil && len(events.Items) == 1 && strings.Contains(events.Items[0].Message, fromPool+" on node node-1")
 	})
-	o.shell.Fix(web, "ipam.mode=kubernetes")
+	o.shell.Fix(web, "#the-load-balancer-cannot-reach-its-members")
 	t.Log(o.shell.Run("underlay explain --timeout 1m " + web))
 	o.UntilReady("web", metav1.ConditionTrue)
 

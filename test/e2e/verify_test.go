@@ -17,10 +17,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/cli/verify"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/probetest"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/verify"
 	sandbox "underlay/sandbox/cluster"
 )
 
@@ -67,6 +67,16 @@ func (g *gated) passes(line string) {
 	g.t.Helper()
 	if report, stderr := g.verify(line); report.Result != verify.Passed {
 		g.t.Fatalf("it has not passed\n%s", stderr)
+	}
+}
+
+// wantNodeToPod runs a line that must pass, and checks the state of the check that needs the host network.
+func (g *gated) wantNodeToPod(line string, want verify.State) {
+	g.t.Helper()
+	report, stderr := g.verify(line)
+	hasState := func(c verify.Check) bool { return c.Name == verify.CheckNodeToPod && c.State == want }
+	if report.Result != verify.Passed || !slices.ContainsFunc(report.Checks, hasState) {
+		g.t.Fatalf("want a run that passes, and the state %s for node to pod\n%s", want, stderr)
 	}
 }
 
@@ -223,9 +233,18 @@ func TestVerify_Admission(t *testing.T) {
 		g.quota("private", "services.loadbalancers=0")
 		g.refused(line+" --load-balancer", verify.RefusedByQuota, "ResourceQuota budget refuses the Service")
 	})
-	run("Pod Security", func(_ *testing.T, g *gated) {
+	run("Pod Security", func(t *testing.T, g *gated) {
+		// The check from nodes to pods needs the addresses that a controller manager would set.
+		for name, address := range map[string]string{"node-1": "192.168.11.2", "node-2": "192.168.11.3"} {
+			patch := `{"status":{"addresses":[{"type":"InternalIP","address":"` + address + `"}]}}`
+			if _, err := g.Client.CoreV1().Nodes().PatchStatus(t.Context(), name, []byte(patch)); err != nil {
+				t.Fatal(err)
+			}
+		}
 		line := g.namespace("restricted", map[string]string{"pod-security.kubernetes.io/enforce": "restricted"})
-		g.passes(line)
+		g.wantNodeToPod(line, verify.Skipped)
+		g.wantNodeToPod(verifyLine, verify.Passed)
+		g.wantNodeToPod(verifyLine+" --label pod-security.kubernetes.io/enforce=restricted", verify.Skipped)
 		g.refused(line+` --overrides '{"spec":{"hostPID":true}}'`, verify.RefusedByPolicy, "Pod Security (restricted:latest)")
 	})
 	run("policy for labels", func(t *testing.T, g *gated) {

@@ -31,9 +31,10 @@ const (
 	scaleTaint                     = "ToBeDeletedByClusterAutoscaler"
 )
 
-// node NAME join|leave|vanish|replace|drain|scale-down|exclude|restore. A node that leaves keeps its server.
+// node NAME join|leave|vanish|replace|drain|scale-down|exclude|restore|unready|ready. A node that leaves keeps its server.
 func (w *world) node(args []string) {
 	name, what := args[0], args[1]
+	w.nodeChanged[name] = time.Now()
 	if _, exists := w.servers[name]; !exists {
 		if what == "join" || what == "replace" {
 			w.joinNode(name)
@@ -52,7 +53,17 @@ func (w *world) node(args []string) {
 			n.Spec.Taints = append(n.Spec.Taints, v1.Taint{Key: key, Effect: v1.TaintEffectNoSchedule})
 		})
 	}
+	setReady := func(status v1.ConditionStatus) func() {
+		return func() {
+			nodes := w.api.CoreV1().Nodes()
+			node := must(nodes.Get(w.t.Context(), name, metav1.GetOptions{}))
+			find(node.Status.Conditions, func(c *v1.NodeCondition) bool { return c.Type == v1.NodeReady }).Status = status
+			must(nodes.UpdateStatus(w.t.Context(), node, metav1.UpdateOptions{}))
+		}
+	}
 	known(w, map[string]func(){
+		"unready":    setReady(v1.ConditionFalse),
+		"ready":      setReady(v1.ConditionTrue),
 		"join":       func() {},
 		"leave":      func() { w.removeNode(name, false) },
 		"vanish":     func() { w.removeNode(name, true) },

@@ -11,8 +11,12 @@ import (
 var names = []string{"shop/web", "shop/api", "staging/web", "staging/db"}
 
 // numberedHistory returns the random history of a seed. Every third one stresses the protections that Services request.
+// Two of five have a small limit of members, or all with -limits.
 func numberedHistory(seed int) history {
-	return rapid.Custom(func(t *rapid.T) history { return (&generator{t: t, protects: seed%3 == 0}).generate() }).Example(seed)
+	limits := *allLimited || seed%5 == 2 || seed%5 == 3
+	return rapid.Custom(func(t *rapid.T) history {
+		return (&generator{t: t, protects: seed%3 == 0, limits: limits}).generate()
+	}).Example(seed)
 }
 
 func (g *generator) generate() history {
@@ -45,6 +49,8 @@ type generator struct {
 	families string
 	// protects adds the worlds, moves and edits in which a protection may be impossible to give.
 	protects bool
+	// limits adds nodes, and a limit of members that is smaller than their number.
+	limits bool
 	// last is the Service of the last move.
 	last string
 }
@@ -98,6 +104,9 @@ func (g *generator) setUp() {
 	g.dead = slices.Clone(names)
 	g.add(g.one("amphora", "amphora", "ovn"), g.one("groups", ""), g.one("monitors", "", ""), g.one("neighbour", "", "", ""), g.one("gates", ""), g.one("lag", "", ""))
 	g.chooseCloud()
+	if g.limits {
+		g.chooseLimit()
+	}
 	g.moves, g.edits = g.stress(g.allMoves()), g.stress(g.allEdits())
 	g.moves = append(g.moves, choice{5, g.create}, choice{9, g.edit}, choice{3, g.delete}, choice{2, g.node}, choice{2, g.loseBalancer})
 	g.edits = append(g.edits, choice{1, g.ports})
@@ -107,6 +116,9 @@ func (g *generator) setUp() {
 	g.style = g.one("", "", "", "policy=Local", "policy=Local", "members=pods", "ranges=a")
 	if g.protects {
 		g.stressProtections()
+	}
+	if g.limits {
+		g.stressLimits()
 	}
 	g.useCloud()
 	if g.has("occm") {

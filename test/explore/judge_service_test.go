@@ -204,8 +204,9 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 				return newBreach("Progress", "pod %s is a member, and its gate stays closed", pod.Name)
 			}
 		}
-		if !all(want.must, func(end string) bool { return slices.Contains(got, end) }) {
-			return newBreach("Progress", "%s reaches %v, not %v %s", flow{p, name}, got, want.must, fate.Dropped)
+		unreached := slices.DeleteFunc(slices.Clone(want.must), func(end string) bool { return slices.Contains(got, end) })
+		if len(unreached) > want.spare {
+			return newBreach("Progress", "%s reaches %v, not %d of %v %s", flow{p, name}, got, len(want.must)-want.spare, want.must, fate.Dropped)
 		}
 		if want.some && len(got) == 0 {
 			return newBreach("Progress", "%s reaches nothing, although a draining node could serve it", flow{p, name})
@@ -231,6 +232,8 @@ func (w *world) wantedPackets(n network, s *v1.Service, port v1.ServicePort) []p
 // backends are the names of the nodes or pods that must get a Service's packets, and of those that may be members.
 type backends struct {
 	must, may []string
+	// spare is how many of must a limit of members leaves out.
+	spare int
 	// some: at least one must get packets.
 	some bool
 }
@@ -275,7 +278,11 @@ func (w *world) backends(n network, s *v1.Service) backends {
 			b.must = append(b.must, node.Name)
 		}
 	}
-	if wish.local || len(b.may) == 0 || w.keptInError(s, n.balancerAt(shown(s))) {
+	usable := w.usable(n, s)
+	if wish.leavesNodesOut() {
+		b.must, b.spare = usable, max(0, len(usable)-wish.limit)
+	}
+	if wish.local || len(usable) == 0 || w.keptInError(s, n.balancerAt(shown(s))) {
 		b.may = append(b.may, drained...)
 	}
 	return b

@@ -29,6 +29,8 @@ func (w *world) judgeWrite(before, after network, r *http.Request) *breach {
 		w.judgeClosed(before.finished(), after.finished()),
 		w.judgeMoved(before.finished(), after.finished()),
 		w.judgeKept(before.finished(), after.finished()),
+		w.judgeGrowth(before.finished(), after.finished()),
+		w.judgeGroupFirst(before.finished(), after.finished()),
 		w.judgeLiving(before, after),
 		w.judgeReleased(before, after),
 		w.judgeCertificate(after, r),

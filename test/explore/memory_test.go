@@ -32,6 +32,8 @@ type wish struct {
 	// reencrypt: the Service asks for TLS to its members. proxy: it asks for the PROXY protocol.
 	reencrypt, proxy bool
 	misspelled       misspelled
+	// limit is max-member-nodes. Only world.wish sets it.
+	limit int
 	// until is when the next wish replaced this one; zero for the present one.
 	until time.Time
 }
@@ -56,6 +58,9 @@ func wishOf(s *v1.Service) wish {
 // wish is what a Service asks for under the present cloud.conf.
 func (w *world) wish(s *v1.Service) wish {
 	wish := wishOf(s)
+	if s != nil {
+		wish.limit = w.limitOf(s)
+	}
 	if s != nil && w.internal {
 		wish.internal, wish.misspelled.internal = true, false
 	}
@@ -169,6 +174,8 @@ type memory struct {
 	left, unwatched map[string]bool
 	// unsteady are the nodes that have changed since the last rest.
 	unsteady map[string]bool
+	// nodeChanged is when a step last changed each node.
+	nodeChanged map[string]time.Time
 	// foreign are the IDs and routes of others.
 	foreign map[string]bool
 	// certificates are the serial numbers in the valid Secrets, by namespace; stored are those in Barbican, by reference.
@@ -212,7 +219,7 @@ func newMemory() memory {
 		left: map[string]bool{}, unwatched: map[string]bool{}, unsteady: map[string]bool{}, foreign: map[string]bool{},
 		certificates: map[string]int{}, stored: map[string]int{}, warnings: map[types.UID][]warning{}, events: map[string]*v1.Event{},
 		refusals: map[string]int{}, strays: map[string]time.Time{}, opened: map[string]time.Time{}, dead: map[string]bool{}, poisoned: map[string]bool{},
-		inherited: map[string]bool{}, adopted: map[string]bool{}, disabled: map[string]bool{},
+		inherited: map[string]bool{}, adopted: map[string]bool{}, disabled: map[string]bool{}, nodeChanged: map[string]time.Time{},
 	}
 }
 

@@ -20,6 +20,13 @@ func (n network) finished() network { return network{n.Finished()} }
 
 func (n network) booted() network { return network{n.Booted()} }
 
+// with returns the same cloud with another state of the cluster.
+func (n network) with(cluster packet.Cluster) network {
+	other := *n.Network
+	other.Cluster = cluster
+	return network{&other}
+}
+
 func (n network) service(name string) *v1.Service {
 	return find(n.Services, func(s *v1.Service) bool { return key(s) == name })
 }

@@ -228,6 +228,7 @@ func (p *process) request(action kubetesting.Action) (bool, runtime.Object, erro
 		after := w.network()
 		w.report(w.judgeStatus(before, after))
 		w.report(w.judgeReady(before, after))
+		w.report(w.judgeGroupFirst(after.with(before).finished(), after.finished()))
 	case "pods":
 		w.syncPods()
 	}

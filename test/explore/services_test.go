@@ -35,6 +35,7 @@ const (
 	monitorKey   = prefix + "enable-health-monitor"
 	proxyKey     = prefix + "proxy-protocol"
 	classKey     = prefix + "class"
+	limitKey     = prefix + "max-member-nodes"
 	subnetKey    = prefix + "subnet-id"
 )
 
@@ -86,6 +87,7 @@ var edits = map[string]func(w *world, s *v1.Service, value string){
 	"tls":       annotation(secretsKey),
 	"http":      annotation(httpKey),
 	"selector":  annotation(selectorKey),
+	"limit":     annotation(limitKey),
 	"replace":   annotation(replaceKey),
 	"timeout":   annotation(timeoutKey),
 	"delay":     annotation(delayKey),

@@ -23,6 +23,7 @@ type setup struct {
 	internal bool   // internal-lb
 	subnet   string // subnet-id, as a key of subnetCIDRs
 	method   string // lb-method
+	limit    string // max-member-nodes
 
 	// The cloud
 	dual      bool // nodes and pods have IPv6 addresses too, and those of nodes are global
@@ -34,6 +35,7 @@ type setup struct {
 	lacks     lacks
 
 	// The cluster
+	nodes     int  // how many it starts with
 	neighbour bool // a second cluster of the same name has a Service in the project
 	gates     bool // pods of a Service without NodePorts have a readiness gate
 	lag       bool // watches are late
@@ -57,8 +59,16 @@ func (w *world) choose(words []string) {
 		"no-octavia": &w.lacks.octavia, "no-barbican": &w.lacks.barbican, "no-groups": &w.lacks.groups, "no-floating-ips": &w.lacks.floatingIPs,
 		"neighbour": &w.neighbour, "gates": &w.gates, "lag": &w.lag, "occm": &w.occm,
 	}
+	w.nodes = 2
 	for _, word := range words {
-		*known(w, switches, word) = true
+		switch name, value, _ := strings.Cut(word, "="); name {
+		case "nodes":
+			w.nodes = number(value)
+		case "limit":
+			w.limit = value
+		default:
+			*known(w, switches, word) = true
+		}
 	}
 	w.second = w.second || w.split
 	w.exposed = w.exposed && !w.lacks.floatingIPs
@@ -160,6 +170,9 @@ func (w *world) cloudConf() []string {
 	if id := w.subnetID(w.subnet); id != "" {
 		lines = append(lines, "subnet-id="+id)
 	}
+	if w.limit != "" {
+		lines = append(lines, "max-member-nodes="+w.limit)
+	}
 	if w.ovn {
 		lines = append(lines, "lb-provider=ovn")
 	} else if w.method != "" {
@@ -184,6 +197,7 @@ func (w *world) configure(args []string) {
 		"internal": func() { w.internal = value == "true" },
 		"subnet":   func() { w.subnet = value },
 		"method":   func() { w.method = value },
+		"limit":    func() { w.limit = value },
 		"provider": func() {
 			w.ovn = value == "ovn"
 			w.mixedProviders = true

@@ -115,8 +115,9 @@ func newWorld(t *testing.T, words []string) *world {
 		w.runNeighbour()
 	}
 	w.noteForeign()
-	w.joinNode("node-0")
-	w.joinNode("node-1")
+	for i := range w.nodes {
+		w.joinNode(fmt.Sprint("node-", i))
+	}
 	w.removeAPIs()
 	w.start()
 	w.pass(5 * time.Second)

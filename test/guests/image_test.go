@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"underlay/internal/gocommand"
 	"underlay/internal/testing/skip"
+	"underlay/sandbox/gocommand"
 	"underlay/test/internal/testbed"
 )
 

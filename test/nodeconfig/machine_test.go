@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"underlay/cli/commands/nodeconfig"
 	"underlay/internal/testing/skip"
-	"underlay/internal/tool/nodeconfig"
 )
 
 func check(t *testing.T, err error) {

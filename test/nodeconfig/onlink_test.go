@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/internal/tool/nodeconfig"
+	"underlay/cli/commands/nodeconfig"
 )
 
 const (

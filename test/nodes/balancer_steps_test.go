@@ -13,8 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/util/retry"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/test/internal/tenant"
 )
 
@@ -121,14 +121,7 @@ func namesTheClient(w *testLab) {
 // edit changes a Service as kubectl edit does.
 func (l *testLab) edit(name string, change func(*corev1.ServiceSpec)) {
 	l.t.Helper()
-	if err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		service := l.service(name)
-		change(&service.Spec)
-		_, err := l.Client.CoreV1().Services("default").Update(l.t.Context(), service, metav1.UpdateOptions{})
-		return err
-	}); err != nil {
-		l.t.Fatal(err)
-	}
+	kubetest.Update(l.t, l.Client.CoreV1().Services("default"), name, func(s *corev1.Service) { change(&s.Spec) })
 }
 
 func onlyFromRanges(w *testLab) {

@@ -4,6 +4,7 @@ package nodes
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"os"
@@ -17,6 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"underlay/cli/explain"
+	"underlay/cli/verify"
 	"underlay/internal/nodestate"
 	"underlay/internal/testing/skip"
 	"underlay/test/internal/lab"
@@ -43,21 +46,24 @@ func TestCilium_OwnIPAM(t *testing.T) {
 	w.wantCaptured(pods[0], pods[1], true)
 
 	watch := w.startWatch(pods)
-	w.writeFile("values.yaml", w.guideCode(prepareCloud, "yaml")[0])
-	w.writeFile("cloud.conf", w.CloudConf()+"\n"+w.guideCode(prepareCloud, "ini")[0])
-	commands := w.guideCode(prepareCloud, "sh")
-	w.administer(commands[1])
+	if got := w.wantPodNetwork(explain.TunnelNeeded); !strings.Contains(got.Summary, "--allow-cluster-cidr="+lab.ClusterCIDR.String()) {
+		t.Errorf("want the range in the summary")
+	}
+	w.writeFile("values.yaml", w.guideCode("2. Allow the range on the nodes' ports", "yaml")[0])
 	w.installUnderlay("--values values.yaml")
 	w.untilPaired(verifiedNodes...)
-	if got := w.statusText(); strings.Count(got, "openstack security group rule create") != 2 || strings.Contains(got, "Not serving") {
+	steps := w.wantPodNetwork(explain.TunnelNeeded).Steps
+	if got := w.statusText(); strings.Count(got, "openstack security group rule create") != 2 || strings.Contains(got, "Not serving") || !strings.Contains(got, group) {
 		t.Errorf("with rules only for the tunnel, want a command for each of two rules, and no outage")
 	}
-	w.shellAs(w.Account.Username, w.Account.Project, strings.ReplaceAll(commands[0], "GROUP", group))
-	w.administer(commands[2])
-	if got := w.statusText(); strings.Contains(got, "openstack ") {
-		t.Errorf("want no command after the guide's rules")
+	for _, step := range steps {
+		for _, command := range step.Fix {
+			w.shellAs(w.Account.Username, w.Account.Project, string(command))
+		}
 	}
-	blocks := w.guideCode("Cilium: from VXLAN to routes", "sh")
+	w.wantPodNetwork(explain.TunnelCanBeTurnedOff)
+	w.wantCaptured(pods[0], pods[1], true)
+	blocks := w.ciliumCommands("Turn the tunnel off")
 	functions := blocks[0]
 	for _, commands := range blocks[1:] {
 		w.administer(functions + commands)
@@ -66,7 +72,14 @@ func TestCilium_OwnIPAM(t *testing.T) {
 	w.untilFullMTU(pods[0], pods[1])
 	w.log(fmt.Sprintf("from VXLAN to direct routes, the longest gap was %s", watch.endWithin(migrationLoss)))
 	w.wantCaptured(pods[0], pods[1], false)
-	w.step("underlay verify passes", func(w *testLab) { w.showVerify(0) })
+	w.wantPodNetwork(explain.NoTunnel)
+	w.step("underlay verify passes", func(w *testLab) {
+		report := w.report(w.startVerify(), 0, verify.Passed)
+		nodeToPod := slices.ContainsFunc(report.Checks, func(c verify.Check) bool { return c.Name == verify.CheckNodeToPod && c.State == verify.Passed })
+		if !nodeToPod || !slices.Contains(report.Notes, "Pod traffic used no tunnel.") {
+			w.t.Errorf("want a test from nodes to pods, and a note about the tunnel: %+v", report)
+		}
+	})
 	if now := w.containersAndAddresses(); now != workloads {
 		t.Errorf("got the containers and addresses\n%s\nwant\n%s", now, workloads)
 	}
@@ -75,13 +88,29 @@ func TestCilium_OwnIPAM(t *testing.T) {
 	w.step("a removed pair returns", func(w *testLab) { pairReturns(w, pods[0], pods[1]) })
 
 	watch = w.startWatch(pods)
-	w.administer(functions + w.guideCode("Cilium: roll back to VXLAN", "sh")[0])
+	w.administer(functions + w.ciliumCommands("Roll back to VXLAN")[0])
 	w.wantTunnel(true)
 	w.log(fmt.Sprintf("from direct routes to VXLAN, the longest gap was %s", watch.endWithin(migrationLoss)))
 	w.wantCaptured(pods[0], pods[1], true)
+	w.wantPodNetwork(explain.TunnelCanBeTurnedOff)
 }
 
-const prepareCloud = "Prepare the cloud"
+// wantPodNetwork checks the verdict of underlay status. It waits for a controller manager that is being replaced.
+func (l *testLab) wantPodNetwork(want explain.PodNetworkState) explain.PodNetwork {
+	l.t.Helper()
+	var report struct{ PodNetwork explain.PodNetwork }
+	l.until(time.Minute, func(context.Context) string {
+		r := l.startTool("status", "--output", "json")
+		l.waitTool(r)
+		l.must(json.Unmarshal(r.stdout.Bytes(), &report))
+		if report.PodNetwork.State != want {
+			return fmt.Sprintf("got %+v, want %s", report.PodNetwork, want)
+		}
+		return ""
+	})
+	l.statusText()
+	return report.PodNetwork
+}
 
 func (l *testLab) writeFile(name, content string) {
 	l.t.Helper()
@@ -157,6 +186,12 @@ func pairReturns(w *testLab, from, to pod) {
 func joinsWithPair(w *testLab, from pod) {
 	const name = "node-late"
 	w.add(ciliumMachine(name, kubeProxy))
+	w.until(ciliumTime, func(ctx context.Context) string { // the machine has its mounts once its kubelet runs
+		if _, err := w.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
 	w.requireIsolated(w.machine(name))
 	w.until(ciliumTime, func(ctx context.Context) string {
 		node, err := w.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})

@@ -34,7 +34,7 @@ func migrateCilium(t *testing.T, proxy serviceProxy) {
 	w.untilRouterFollows()
 	w.untilPaired(verifiedNodes...)
 	w.administer("underlay status")
-	blocks := w.guideCode("Cilium: from VXLAN to routes", "sh")
+	blocks := w.ciliumCommands("Turn the tunnel off")
 	functions := blocks[0]
 	for _, commands := range blocks[1:] {
 		w.administer(functions + commands)
@@ -46,7 +46,7 @@ func migrateCilium(t *testing.T, proxy serviceProxy) {
 	w.log(fmt.Sprintf("\nVXLAN:  %s\nroutes: %s", overVXLAN, w.measure(pods[0], pods[1])))
 
 	watch = w.startWatch(pods)
-	w.administer(functions + w.guideCode("Cilium: roll back to VXLAN", "sh")[0])
+	w.administer(functions + w.ciliumCommands("Roll back to VXLAN")[0])
 	w.wantTunnel(true)
 	w.reach(pods[:len(verifiedNodes)])
 	w.log(fmt.Sprintf("from routes to VXLAN, the longest gap was %s", watch.endWithin(migrationLoss)))

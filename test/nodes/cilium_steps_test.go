@@ -21,7 +21,10 @@ import (
 	"underlay/test/internal/lab"
 )
 
-const cniGuide = "docs/how-to/keep-your-cni-plugin.md"
+const (
+	cniGuide    = "docs/how-to/keep-your-cni-plugin.md"
+	ciliumSteps = "examples/migrations/cilium-vxlan-to-routes.md"
+)
 
 // ciliumTime is how long three agents may take to compile and load their programs on two cores.
 const ciliumTime = 10 * time.Minute
@@ -99,6 +102,12 @@ for file in unprivileged_bpf_disabled timer_migration; do mountpoint -q /proc/sy
 func (l *testLab) guideCode(heading, language string) []string {
 	l.t.Helper()
 	return guide.Code(l.t, filepath.Join(built.Root, cniGuide), heading, language)
+}
+
+// ciliumCommands returns the shell blocks of a section of the migration steps.
+func (l *testLab) ciliumCommands(heading string) []string {
+	l.t.Helper()
+	return guide.Code(l.t, filepath.Join(built.Root, ciliumSteps), heading, "sh")
 }
 
 func (l *testLab) writeGuideFiles(proxy serviceProxy) {

@@ -15,7 +15,7 @@ import (
 
 // TestDirectRouting has flannel route between the nodes without a tunnel, as Cilium and Calico can:
 // Neutron's ports drop the pods' packets until the controller manager allows them, by the commands
-// of docs/how-to/route-by-the-network-plugin.md.
+// of docs/how-to/use-native-routing.md.
 func TestDirectRouting(t *testing.T) {
 	needNodes(t)
 	w := newLab(t, "direct")

@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"underlay/cli/verify"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/verify"
 	"underlay/test/internal/coredns"
 	"underlay/test/internal/hosts"
 	"underlay/test/internal/lab"

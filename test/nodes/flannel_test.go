@@ -19,16 +19,18 @@ import (
 
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/flannel"
+	"underlay/test/internal/guide"
 	"underlay/test/internal/lab"
 	"underlay/test/internal/machine"
 )
 
-// TestMoveFromFlannel moves three nodes from flannel to routes by the commands of
-// docs/how-to/route-on-the-link.md#migrate-from-flannel, while every pod asks every other one.
+const flannelSteps = "examples/migrations/flannel-to-pod-routes.md"
+
+// TestMoveFromFlannel moves three nodes from flannel to routes by the commands of flannelSteps, while every pod asks
+// every other one.
 func TestMoveFromFlannel(t *testing.T) {
 	needNodes(t)
 	w := newLab(t, "flannel")
-	page := readPage(t, filepath.Join(built.Root, "docs/how-to/route-on-the-link.md"), "Migrate from flannel")
 	names := []string{"node-1", "node-2", "node-3"}
 	w.startOnFlannel(flannel.VXLAN, names)
 	w.deployWeb()
@@ -40,18 +42,19 @@ func TestMoveFromFlannel(t *testing.T) {
 	}
 
 	watch := w.startWatch(old)
-	page.follow(w, "1. Create the routes", nil)
+	w.runKubectl(guide.BlockOf(t, filepath.Join(built.Root, "docs/how-to/change-cloud-conf.md"), "Update cloud.conf", "rollout restart"), nil)
+	w.kubectl("-n", "kube-system", "rollout", "status", "daemonset/openstack-cloud-controller-manager", "--timeout=120s")
 	w.untilRouted(names...)
-	page.follow(w, "2. Prepare the nodes", nil)
+	w.followFlannelSteps("2. Prepare the nodes", nil)
 	pods := slices.Clone(old)
 	for i, name := range names {
-		page.follow(w, "3. Migrate a node", w.machine(name))
+		w.followFlannelSteps("3. Migrate a node", w.machine(name))
 		if i == 0 {
 			w.reach(old)
 			w.log(name + " is moved for the first time")
-			page.follow(w, "Roll back to flannel", w.machine(name))
+			w.followFlannelSteps("Roll back to flannel", w.machine(name))
 			w.onFlannel(name)
-			page.follow(w, "3. Migrate a node", w.machine(name))
+			w.followFlannelSteps("3. Migrate a node", w.machine(name))
 		}
 		newest := w.addPod("fresh-"+name, "fresh", name)
 		pods = append(pods, newest)
@@ -67,7 +70,7 @@ func TestMoveFromFlannel(t *testing.T) {
 	w.kubectl("rollout", "status", "daemonset/web", "--timeout=120s")
 	restarted := w.pods(names...)
 	watch.follow(slices.Concat(fresh, restarted))
-	page.follow(w, "5. Clean up", nil)
+	w.followFlannelSteps("5. Clean up", nil)
 	w.reach(restarted)
 	watch.end()
 	w.kubectl("delete", "pods", "-l", "app=fresh", "--wait")
@@ -228,62 +231,32 @@ func (l *testLab) nothingOfFlannel(names []string) {
 	}
 }
 
-// section is what a heading of the page holds: its commands and where they run.
-type section []struct{ place, text string }
-
-// page is a how-to whose blocks can be run.
-type page map[string]section
-
 // places are the first lines of the blocks that are run.
 var places = []string{"# with kubectl", "# on the node", "# on each other node", "# on every node"}
 
-// readPage finds the blocks that are marked as shell in the subsections of one section of a page.
-func readPage(t *testing.T, path, title string) page {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, steps, _ := strings.Cut(string(content), "\n## "+title+"\n")
-	steps, _, _ = strings.Cut(steps, "\n## ")
-	found := page{}
-	for _, part := range strings.Split(steps, "\n### ")[1:] {
-		heading, text, _ := strings.Cut(part, "\n")
-		for _, block := range strings.Split(text, "```sh\n")[1:] {
-			commands, _, _ := strings.Cut(block, "\n```")
-			place, commands, _ := strings.Cut(commands, "\n")
-			if !slices.Contains(places, place) {
-				t.Fatalf("%s, %s: a block begins with %q, want one of %q", path, heading, place, places)
-			}
-			found[heading] = append(found[heading], struct{ place, text string }{place, commands})
-		}
-	}
-	return found
-}
-
-// follow runs the blocks of a section in their order. node is the one that is
-// moved; nil when it is about all.
-func (p page) follow(w *testLab, heading string, node *lab.Machine) {
-	w.t.Helper()
-	if len(p[heading]) == 0 {
-		w.t.Fatalf("the page has no commands under %q", heading)
-	}
+// followFlannelSteps runs the blocks of a section in their order. node is the one that is moved; nil when it is about all.
+func (l *testLab) followFlannelSteps(heading string, node *lab.Machine) {
+	l.t.Helper()
 	cidr := ""
 	if node != nil {
-		cidr = w.podCIDR(node.Name)
+		cidr = l.podCIDR(node.Name)
 	}
-	for _, block := range p[heading] {
-		if block.place == places[0] {
-			w.runKubectl(block.text, node)
+	for _, block := range guide.Code(l.t, filepath.Join(built.Root, flannelSteps), heading, "sh") {
+		place, commands, _ := strings.Cut(block, "\n")
+		if !slices.Contains(places, place) {
+			l.t.Fatalf("%s: a block begins with %q, want one of %q", heading, place, places)
+		}
+		if place == places[0] {
+			l.runKubectl(commands, node)
 			continue
 		}
-		for _, m := range w.Machines() {
+		for _, m := range l.Machines() {
 			there := node != nil && m.Name == node.Name
-			if block.place == places[1] && !there || block.place == places[2] && there {
+			if place == places[1] && !there || place == places[2] && there {
 				continue
 			}
-			if out, err := m.Exec(w.t.Context(), "sh", "-euc", "CIDR="+cidr+"\n"+block.text); err != nil {
-				w.t.Fatalf("%s on %s: %v: %s", heading, m.Name, err, out)
+			if out, err := m.Exec(l.t.Context(), "sh", "-euc", "CIDR="+cidr+"\n"+commands); err != nil {
+				l.t.Fatalf("%s on %s: %v: %s", heading, m.Name, err, out)
 			}
 		}
 	}

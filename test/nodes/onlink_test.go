@@ -9,14 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"underlay/cli/verify"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/verify"
 	"underlay/test/internal/lab"
 	"underlay/test/internal/onlink"
 )
 
 // TestOnLink_OVNKubelets moves a cluster from routes on the router to on-link routes, in the order of
-// docs/how-to/route-on-the-link.md#on-link-routes.
+// docs/how-to/run-without-a-cni-plugin.md#on-link-routes.
 func TestOnLink_OVNKubelets(t *testing.T) {
 	needNodes(t)
 	if !built.OnOVN() || skip.Meant("ovn") {

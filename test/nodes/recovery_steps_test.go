@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"underlay/internal/tool/status"
+	"underlay/cli/commands/status"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/lab"
 )

@@ -12,7 +12,7 @@ import (
 	"underlay/test/internal/lab"
 )
 
-// These tests log the figures of docs/how-to/manage-nodes.md#recovery-times. Their limits leave room for a busy machine.
+// These tests log the figures of docs/developing/performance.md#recovery-times. Their limits leave room for a busy machine.
 
 // TestRecovery_Deleted deletes servers in pairs. One of each pair is left alone, and for the other an operator runs what
 // underlay status prints. The pairs are 50 s apart, which is half a period out of step with the pod garbage collector.

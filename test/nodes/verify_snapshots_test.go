@@ -12,8 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"underlay/cli/verify"
+	"underlay/hack/oci"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/verify"
 	"underlay/test/internal/lab"
 	"underlay/test/internal/tenant"
 )
@@ -109,17 +110,17 @@ func noSnapshotController(w *testLab) {
 	}
 }
 
-// releasedDriverFails also has the probes of that release, as a user has who upgrades the tool first.
+// releasedDriverFails needs a current probe, because verify refuses the one of that release.
 func releasedDriverFails(w *testLab) {
 	for _, workload := range []string{"deployment/csi-cinder-controllerplugin", "daemonset/csi-cinder-nodeplugin"} {
 		w.kubectl("-n", "kube-system", "set", "image", workload, "cinder-csi-plugin="+lab.ReleasedDriverRef)
 		w.kubectl("-n", "kube-system", "rollout", "status", workload, "--timeout=5m")
 	}
-	found := w.wantCause(verify.SnapshotUnusable, nil, "--snapshot-class", "backup")
+	found := w.wantCause(verify.SnapshotUnusable, nil, "--snapshot-class", "backup", "--image", oci.ControllerRef)
 	if got := found.Evidence[0]; !strings.HasPrefix(got, "take the second snapshot: ") || !strings.Contains(got, "already exists") {
 		w.t.Errorf("got %q, want Cinder's reason why the second backup has failed", got)
 	}
-	w.wantSnapshotCheck(verify.Warning, "--snapshot-class", "snapshot")
+	w.wantCause(verify.ImageUnusable, nil, "--snapshot-class", "snapshot", "--image", lab.ReleasedDriverRef)
 }
 
 func (l *testLab) wantRefused(class, want string) {

@@ -19,7 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"underlay/pkg/verify"
+	"underlay/cli/verify"
 	"underlay/test/internal/lab"
 )
 
@@ -158,8 +158,9 @@ func (l *testLab) readReport(r *toolRun, wantCode int) (report verify.Report) {
 func (l *testLab) report(r *toolRun, wantCode int, want verify.State) verify.Report {
 	l.t.Helper()
 	report := l.readReport(r, wantCode)
-	if report.Result != want || len(report.Notes) > 0 {
-		l.t.Errorf("got the result %s and the notes %q, want %s and none", report.Result, report.Notes, want)
+	isOther := func(note string) bool { return !strings.Contains(note, "tunnel") }
+	if report.Result != want || slices.ContainsFunc(report.Notes, isOther) {
+		l.t.Errorf("got the result %s and the notes %q, want %s and only the note about the tunnel", report.Result, report.Notes, want)
 	}
 	return report
 }
@@ -306,8 +307,8 @@ func (l *testLab) watchProbes() func() map[string]*corev1.Pod {
 	}
 }
 
-// wantProbesOfManager: each node had a server and a sender, of the controller manager's image. That they need no
-// privileges is enforced by their namespace.
+// wantProbesOfManager: each node had a server, a sender and a host sender, of the controller manager's image. That the
+// first two need no privileges is enforced by their namespace.
 func (l *testLab) wantProbesOfManager(probes map[string]*corev1.Pod) {
 	l.t.Helper()
 	image := l.kubectl("-n", "kube-system", "get", "daemonset/openstack-cloud-controller-manager", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
@@ -316,7 +317,7 @@ func (l *testLab) wantProbesOfManager(probes map[string]*corev1.Pod) {
 		got = append(got, pod.Spec.NodeName+" "+pod.Spec.Containers[0].Image)
 	}
 	for _, name := range verifiedNodes {
-		want = append(want, name+" "+image, name+" "+image)
+		want = append(want, name+" "+image, name+" "+image, name+" "+image)
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
 		l.t.Errorf("got the probes %q, want %q", got, want)

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"underlay/cli/verify"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/verify"
 	"underlay/test/internal/hosts"
 	"underlay/test/internal/lab"
 	"underlay/test/internal/tenant"

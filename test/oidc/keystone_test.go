@@ -28,7 +28,7 @@ const wwwData = 33
 // guide returns the block of the guide that has a text.
 func guide(t *testing.T, text string) string {
 	t.Helper()
-	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/how-to/log-in-without-a-secret.md"), -1) {
+	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/how-to/authenticate-with-oidc.md"), -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
 		}

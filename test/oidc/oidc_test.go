@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package oidc logs in to a real Keystone behind Apache with mod_auth_openidc, with the tokens of a real API server, as
-// docs/how-to/log-in-without-a-secret.md says. The other services are the simulator's.
+// docs/how-to/authenticate-with-oidc.md says. The other services are the simulator's.
 package oidc_test
 
 import (

@@ -11,9 +11,9 @@ import (
 	"runtime"
 	"testing"
 
-	"underlay/internal/gocommand"
 	"underlay/internal/testing/skip"
 	"underlay/internal/version"
+	"underlay/sandbox/gocommand"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/helm"
 	"underlay/test/internal/pinned"

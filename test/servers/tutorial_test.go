@@ -24,7 +24,7 @@ import (
 
 var onLink = flag.Bool("on-link", false, "use on-link routes instead of routes on the router")
 
-const tutorialPage = top + "/docs/how-to/live-with-a-provisioner.md"
+const tutorialPage = top + "/docs/how-to/use-a-cluster-installer.md"
 
 // tutorial has the commands of the page.
 type tutorial struct{ userData, init, apply, values, controller, driver, verify, destroy string }

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"underlay/internal/tool/cleanup"
-	"underlay/internal/tool/connect"
-	"underlay/internal/tool/report"
+	"underlay/cli/commands/cleanup"
+	"underlay/cli/connect"
+	"underlay/cli/report"
 	simulator "underlay/sandbox/openstack"
 )
 

@@ -7,8 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/testing/kubetest"
-	"underlay/pkg/routes"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -61,7 +61,7 @@ func (c *cluster) pendingNodeChange() string {
 	switch {
 	case len(list.Items) != len(c.nodes):
 		return "Node not deleted"
-	case slices.ContainsFunc(list.Items, func(n v1.Node) bool { return routes.Uninitialized(&n) }):
+	case slices.ContainsFunc(list.Items, func(n v1.Node) bool { return nodestate.Uninitialized(&n) }):
 		return "Node not initialized"
 	case !c.model.OnShared && len(c.cloud.Router(c.cloud.RouterID).Routes) != c.initialObjects["route"]+len(c.nodes):
 		return "routes not updated"

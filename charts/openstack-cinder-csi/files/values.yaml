@@ -55,7 +55,7 @@ secret:
   # The path of cloud.conf if you provide it yourself. Defaults to filename in /etc/config.
   path: ""
 
-# A token of the controller's ServiceAccount, to log in with: docs/how-to/log-in-without-a-secret.md.
+# A token of the controller's ServiceAccount, to log in with: docs/how-to/authenticate-with-oidc.md.
 serviceAccountToken:
   # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Default: no token.
   audience: ""

@@ -15,7 +15,8 @@ helm template and Argo CD cannot see the cluster.
     {{- if not (hasKey $files $file) -}}
       {{- if hasKey $files "cloud-config" }}{{ $file = "cloud-config" }}{{ else if eq (len $files) 1 }}{{ $file = keys $files | first }}{{ end -}}
     {{- end -}}
-    {{- $text = get $files $file -}}
+    {{- /* The driver also reads UTF-16. The settings that the chart needs are ASCII. */ -}}
+    {{- $text = get $files $file | trimPrefix "\xff\xfe" | trimPrefix "\xfe\xff" | replace "\x00" "" -}}
   {{- end -}}
   {{- dict "file" $file "path" ($secret.path | default (print "/etc/config/" $file)) "text" $text | toJson -}}
 {{- end -}}

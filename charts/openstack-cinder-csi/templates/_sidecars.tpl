@@ -4,13 +4,13 @@ The sidecars that run, with their arguments, as a JSON list. The metadata tell a
 too, so it does that seldom.
 */}}
 {{- define "openstack-cinder-csi.sidecars" -}}
-  {{- $provisioner := list "--default-fstype=ext4" "--extra-create-metadata" "--worker-threads=100" -}}
+  {{- $provisioner := list "--default-fstype=ext4" "--extra-create-metadata" -}}
   {{- if eq (toString .Values.csi.provisioner.topology) "false" -}}
     {{- $provisioner = append $provisioner "--feature-gates=Topology=false" -}}
   {{- end -}}
   {{- $sidecars := list
     (dict "name" "provisioner" "args" $provisioner)
-    (dict "name" "attacher" "args" (list "--reconcile-sync=10m" "--worker-threads=100"))
+    (dict "name" "attacher" "args" (list "--reconcile-sync=10m"))
     (dict "name" "resizer" "args" (list "--handle-volume-inuse-error=false")) -}}
   {{- if eq (toString .Values.csi.snapshotter.enabled) "true" -}}
     {{- $sidecars = append $sidecars (dict "name" "snapshotter" "args" (list "--extra-create-metadata")) -}}
@@ -18,15 +18,49 @@ too, so it does that seldom.
   {{- range $sidecars -}}
     {{- $args := list "--csi-address=/csi/csi.sock" "--leader-election" (printf "--timeout=%v" $.Values.timeout) (printf "--v=%v" $.Values.logVerbosityLevel) -}}
     {{- /* The default is 5m. A volume that moves waits for the attacher twice. Early snapshotters lack the flag. */ -}}
-    {{- $early := and (eq .name "snapshotter") (regexMatch "^v?4\\.[01]\\." (toString $.Values.csi.snapshotter.image.tag)) -}}
+    {{- $early := and (eq .name "snapshotter") (has (include "openstack-cinder-csi.minorVersion" (list $ .name)) (list "4.0" "4.1")) -}}
     {{- if not $early }}{{ $args = append $args (print "--retry-interval-max=" (eq .name "attacher" | ternary "15s" "30s")) }}{{ end -}}
     {{- /* By default a sidecar elects in the namespace of its pod, which the workload cluster may not have. */ -}}
     {{- if $.Values.hosted.cluster }}{{ $args = concat $args (list "--kubeconfig=/etc/workload/kubeconfig" "--leader-election-namespace=kube-system") }}{{ end -}}
     {{- $extra := include "openstack-cinder-csi.extraArgs" (list $ (printf "csi.%s.extraArgs" .name) (index $.Values.csi .name).extraArgs) | fromJsonArray -}}
     {{- $extra = include "openstack-cinder-csi.withoutRemovedGate" (list $ .name $extra) | fromJsonArray -}}
-    {{- $_ := set . "args" (concat $args .args $extra) -}}
+    {{- $throughput := include "openstack-cinder-csi.throughputArgs" (list $ .name $extra) | fromJsonArray -}}
+    {{- $_ := set . "args" (concat $args .args $throughput $extra) -}}
   {{- end -}}
   {{- toJson $sidecars -}}
+{{- end -}}
+
+{{/*
+The arguments for a sidecar's workers and its rate of API requests as a JSON list, from the root, its name and its
+extraArgs. An operation takes several requests, so the default of five a second would limit the sidecar long before the
+cloud does. Rate and burst form one limit: if extraArgs has either, the chart sets neither.
+*/}}
+{{- define "openstack-cinder-csi.throughputArgs" -}}
+  {{- $root := first . -}}
+  {{- $name := index . 1 -}}
+  {{- $given := list -}}
+  {{- range last . }}{{ $given = append $given (regexReplaceAll "^--?([^=]+).*" . "--${1}") }}{{ end -}}
+  {{- $args := list -}}
+  {{- $workers := eq $name "resizer" | ternary "--workers" "--worker-threads" -}}
+  {{- if not (has $workers $given) }}{{ $args = append $args (print $workers "=100") }}{{ end -}}
+  {{- if not (or (has "--kube-api-qps" $given) (has "--kube-api-burst" $given)) -}}
+    {{- $rate := list "--kube-api-qps=100" "--kube-api-burst=200" -}}
+    {{- /* A sidecar exits on an unknown flag. All usable versions of the provisioner and the resizer have these. */ -}}
+    {{- $since := get (dict "attacher" "3.2" "snapshotter" "5.0") $name -}}
+    {{- $version := include "openstack-cinder-csi.minorVersion" (list $root $name) -}}
+    {{- if and $since (not $version) -}}
+      {{- include "openstack-cinder-csi.note" (list $root (printf "The tag of csi-%s has no version, so the sidecar keeps its low default rate of API requests. If it is v%s or later, add %s to csi.%[1]s.extraArgs." $name $since (join " and " $rate))) -}}
+    {{- else if or (not $since) (semverCompare (print ">=" $since) $version) -}}
+      {{- $args = concat $args $rate -}}
+    {{- end -}}
+  {{- end -}}
+  {{- toJson $args -}}
+{{- end -}}
+
+{{/* The major and minor version of a sidecar's image, such as 4.13, from the root and its name. Empty if the tag has none. */}}
+{{- define "openstack-cinder-csi.minorVersion" -}}
+  {{- $number := "(0|[1-9][0-9]{0,8})" -}}
+  {{- include "openstack-cinder-csi.sidecarImage" . | regexFind (printf ":v?%s\\.%[1]s([^0-9/][^/]*)?$" $number) | regexFind "[0-9]+\\.[0-9]+" -}}
 {{- end -}}
 
 {{/*

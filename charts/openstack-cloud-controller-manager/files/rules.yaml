@@ -34,14 +34,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} is not initialized, so pods cannot be scheduled on it."
-          runbook: docs/how-to/routes-do-not-work.md#the-node-stays-uninitialized
+          runbook: docs/how-to/troubleshoot-nodes-and-routes.md#untolerated-taint-nodecloudproviderkubernetesiouninitialized
+      # A full router raises UnderlayRouteLimitReached instead.
       - alert: UnderlayRoutesMissing
-        expr: underlay_routes_desired - underlay_routes_healthy > 0
+        expr: underlay_routes_desired - underlay_routes_healthy > 0 unless underlay_router_routes_limit > 0
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "Missing pod routes: {{ $value }}. Their nodes get no new pods, or lose packets."
-          runbook: docs/how-to/routes-do-not-work.md#the-node-has-no-route
+          runbook: docs/how-to/troubleshoot-nodes-and-routes.md#failedtocreateroute-or-noroutecreated
       # From kube-state-metrics; without that it never fires.
       - alert: UnderlayNodeWithoutNetwork
         expr: kube_node_status_condition{condition="NetworkUnavailable", status="true"} == 1
@@ -49,95 +50,132 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The network of node {{ $labels.node }} is unavailable, so pods cannot be scheduled on it."
-          runbook: docs/how-to/routes-do-not-work.md#the-node-has-no-route
+          runbook: docs/how-to/troubleshoot-nodes-and-routes.md#failedtocreateroute-or-noroutecreated
       - alert: UnderlayRouteLimitReached
         expr: underlay_router_routes_limit > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: The router has reached its limit of {{ $value }} routes. New nodes get no pods.
-          runbook: docs/how-to/raise-the-route-limit.md
+          runbook: docs/how-to/run-a-large-cluster.md
       - alert: UnderlayRoutesContested
         expr: underlay_routes_contested > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Pod CIDRs with a conflicting route: {{ $value }}. Their nodes lose packets."
-          runbook: docs/how-to/routes-do-not-work.md#the-node-has-no-route
-      # The next three fire for a repair that follows another within a day. Repairs less than ten minutes apart are not in
-      # both windows for long enough, so one run of a provisioner fires none.
+          runbook: docs/how-to/troubleshoot-nodes-and-routes.md#failedtocreateroute-or-noroutecreated
       - alert: UnderlayAddressPairsRemoved
-        expr: |-
-          max by (cluster, namespace, job) (increase(underlay_address_pairs_repaired_total[30m])) > 0
-            and max by (cluster, namespace, job) (increase(underlay_address_pairs_repaired_total[1d] offset 30m)) > 0
+        expr: max by (cluster, namespace, job) (increase(underlay_address_pairs_repaired_total[30m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Something keeps removing the nodes' address pairs, which cuts their pods off. The event AddressPairRestored has the likely cause.
-          runbook: docs/how-to/live-with-a-provisioner.md#something-keeps-being-removed
+          summary: Something has removed address pairs of the nodes, which cut their pods off. The event AddressPairRestored has the likely cause.
+          runbook: docs/how-to/use-a-cluster-installer.md#addresspairrestored-routerestored-or-securitygrouprestored
       - alert: UnderlayRoutesRemoved
-        expr: |-
-          max by (cluster, namespace, job) (increase(underlay_routes_repaired_total[30m])) > 0
-            and max by (cluster, namespace, job) (increase(underlay_routes_repaired_total[1d] offset 30m)) > 0
+        expr: max by (cluster, namespace, job) (increase(underlay_routes_repaired_total[30m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Something keeps removing pod routes, which cuts pods off. The event RouteRestored has the likely cause.
-          runbook: docs/how-to/live-with-a-provisioner.md#something-keeps-being-removed
+          summary: Something has removed pod routes, which cut pods off. The event RouteRestored has the likely cause.
+          runbook: docs/how-to/use-a-cluster-installer.md#addresspairrestored-routerestored-or-securitygrouprestored
       - alert: UnderlaySecurityGroupsRemoved
-        expr: |-
-          max by (cluster, namespace, job) (increase(underlay_security_groups_repaired_total[30m])) > 0
-            and max by (cluster, namespace, job) (increase(underlay_security_groups_repaired_total[1d] offset 30m)) > 0
+        expr: max by (cluster, namespace, job) (increase(underlay_security_groups_repaired_total[30m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Something keeps removing the security groups of Services. The event SecurityGroupRestored has the likely cause.
-          runbook: docs/how-to/live-with-a-provisioner.md#something-keeps-being-removed
+          summary: Something has removed security groups of Services, or their rules. The event SecurityGroupRestored has the likely cause.
+          runbook: docs/how-to/use-a-cluster-installer.md#addresspairrestored-routerestored-or-securitygrouprestored
       - alert: UnderlayNodesKept
         expr: underlay_node_servers_missing > (underlay_node_deletion_brake_limit >= 0)
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Servers that disappeared at the same time: {{ $value }}. The deletion brake keeps their nodes."
-          runbook: docs/how-to/routes-do-not-work.md#a-node-stays-whose-server-is-gone
-      # Without the reason, whose changes would restart the 20 minutes. Prometheus prefixes the metric's labels with
-      # exported_ where the target has labels of the same names, as with a ServiceMonitor.
+          runbook: docs/how-to/troubleshoot-nodes-and-routes.md#nodedeletionheld-a-deleted-servers-node-remains
+      # The rules for Services drop the reason, whose changes would restart "for". Prometheus prefixes the metric's labels
+      # with exported_ where the target has labels of the same names, as with a ServiceMonitor.
+      # The next three are for a Service that is down. Their three minutes bridge a restart.
+      - alert: UnderlayServiceDown
+        expr: |-
+          max by (cluster, namespace, service) (label_replace(label_replace(last_over_time(underlay_service_not_serving{reason=~"Missing|Failed"}[3m]),
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} was deleted, or has failed and shows no traffic. Underlay has not restored it yet."
+          runbook: docs/how-to/troubleshoot-load-balancers.md#check-the-service
+      - alert: UnderlayLoadBalancersWithoutMembers
+        expr: |-
+          max by (cluster, namespace, service) (label_replace(label_replace(last_over_time(underlay_service_not_serving{reason="NoHealthyMember"}[3m])
+            unless ignoring (reason) last_over_time(underlay_service_never_served[3m]),
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} has a port without a healthy member, or none of its pods is ready."
+          runbook: docs/how-to/troubleshoot-load-balancers.md#loadbalancerunhealthy-degraded-or-error
+      - alert: UnderlayServiceOffline
+        expr: |-
+          max by (cluster, namespace, service) (label_replace(label_replace(last_over_time(underlay_service_not_serving{reason=~"Disabled|Offline"}[3m]),
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is disabled or has gone offline."
+          runbook: docs/how-to/troubleshoot-load-balancers.md#the-load-balancer-is-disabled-or-offline
+      # A new Service has no clients yet.
+      - alert: UnderlayLoadBalancersWithoutMembers
+        expr: |-
+          max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_serving{reason="NoHealthyMember"}
+            and ignoring (reason) underlay_service_never_served,
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The load balancer of the new Service {{ $labels.namespace }}/{{ $labels.service }} has had no healthy member or ready pod yet."
+          runbook: docs/how-to/troubleshoot-load-balancers.md#loadbalancerunhealthy-degraded-or-error
+      - alert: UnderlayServiceWithoutPods
+        expr: |-
+          max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_serving{reason="NoPods"},
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "Service {{ $labels.namespace }}/{{ $labels.service }} selects no pod. Its application is scaled to zero or cannot create pods, or its selector is wrong."
+          runbook: docs/how-to/troubleshoot-load-balancers.md#loadbalancerunhealthy-degraded-or-error
+      # A Service that is down has one of the critical alerts above instead.
       - alert: UnderlayServiceNotReady
         expr: |-
           max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_ready,
             "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+            unless on (cluster, namespace, service) ALERTS{alertname=~"Underlay(ServiceDown|LoadBalancersWithoutMembers|ServiceOffline)", severity="critical", alertstate="firing"}
         for: 20m
         labels: {severity: warning}
         annotations:
           summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is not ready. The LoadBalancerReady condition or the Service's events have the cause."
-          runbook: docs/how-to/load-balancers-do-not-work.md#first-where-is-it-broken
+          runbook: docs/how-to/troubleshoot-load-balancers.md#check-the-service
+      # It does not fire if all of them raise UnderlayServiceDown.
       - alert: UnderlayLoadBalancersFailed
-        expr: underlay_load_balancers_failed > 0
+        expr: |-
+          underlay_load_balancers_failed > 0
+            unless on (cluster, job, instance) sum by (cluster, job, instance) (underlay_load_balancers_failed)
+              <= sum by (cluster, job, instance) (underlay_service_not_serving{reason=~"Missing|Failed"})
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "Load balancers in ERROR that are not repaired yet: {{ $value }}."
-          runbook: docs/how-to/load-balancers-do-not-work.md#the-load-balancer-is-in-error
-      # The second term is for releases up to 0.7.0, which only count the load balancers.
-      - alert: UnderlayLoadBalancersWithoutMembers
+          runbook: docs/how-to/troubleshoot-load-balancers.md#loadbalancerfailed-load-balancer-is-in-error
+      # The ten minutes bridge a restart.
+      - alert: UnderlayServiceAddressChanged
         expr: |-
-          max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_serving{reason="NoHealthyMember"},
+          max by (cluster, namespace, service, old_address, new_address) (label_replace(label_replace(last_over_time(underlay_service_address_changed[10m]),
             "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
-            or (underlay_load_balancers{operating_status="ERROR"} > 0 unless on (cluster, job, instance) underlay_service_not_serving)
-        for: 10m
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ if $labels.operating_status }}A load balancer{{ else }}The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }}{{ end }} has a port without a healthy member."
-          runbook: docs/how-to/load-balancers-do-not-work.md#no-member-is-healthy
-      - alert: UnderlayServiceOffline
-        expr: |-
-          max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_serving{reason=~"Disabled|Offline"},
-            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is disabled or has gone offline."
-          runbook: docs/how-to/load-balancers-do-not-work.md#the-load-balancer-is-disabled-or-offline
+          summary: "The address of Service {{ $labels.namespace }}/{{ $labels.service }} has changed from {{ $labels.old_address }} to {{ $labels.new_address }}. Clients and DNS records may still use the old one."
+          runbook: docs/reference/events.md#loadbalanceraddresschanged
       # An hour: a Service that is restored from a backup gets its objects back.
       - alert: UnderlayOrphans
         expr: max by (cluster, namespace, kind) (underlay_load_balancer_orphans) > 0
@@ -145,7 +183,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Objects of the kind {{ $labels.kind }} whose Service is gone: {{ $value }}. They use quota, and may still serve traffic."
-          runbook: docs/how-to/clean-up-after-a-cluster.md#orphans-of-a-running-cluster
+          runbook: docs/how-to/clean-up-after-a-cluster.md#orphaned-load-balancers-in-a-running-cluster
       # A day: cert-manager renews even certificates of six days earlier than that.
       - alert: UnderlayCertificateExpires
         expr: |-
@@ -155,11 +193,38 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The certificate that the load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} serves from Secret {{ $labels.secret }} has less than a day left."
-          runbook: docs/how-to/load-balancers-do-not-work.md#a-certificate-is-not-used
+          runbook: docs/how-to/troubleshoot-load-balancers.md#certificatenotused
 
   # Both programs.
   - name: underlay-openstack
     rules:
+      # Every Warning event that is declared to mean lost traffic or data. The second term finds a Warning from before the
+      # first scrape of a process. The rest leaves out what another alert reports:
+      # - These reasons always raise UnderlayRoutesRemoved, UnderlayAddressPairsRemoved, UnderlaySecurityGroupsRemoved,
+      #   UnderlayRoutesMissing or UnderlayRoutesContested.
+      # - The others do so only in some cases. The counter does not name the object, so they match on the cluster.
+      - alert: UnderlayTrafficOrDataLost
+        expr: |-
+          group by (cluster, namespace, job, reason, harm) (
+            (increase(underlay_warnings_total{harm=~"traffic|data"}[30m]) > 0
+              or last_over_time(underlay_warnings_total{harm=~"traffic|data"}[30m]) > 0
+                and ignoring (reason, harm) time() - last_over_time(process_start_time_seconds[30m]) < 1800)
+            unless last_over_time(underlay_warnings_total{
+              reason=~"RouteRestored|AddressPair(Restored|Removed|LimitReached)|SecurityGroupRestored|ForeignNextHop|RouterDisabled"}[30m]))
+            unless on (cluster, reason) label_replace(
+              ALERTS{alertname="UnderlayServiceDown"} or last_over_time(ALERTS{alertname="UnderlayServiceDown", alertstate="firing"}[35m]),
+              "reason", "LoadBalancerGone", "", "")
+            unless on (cluster, reason) label_replace(last_over_time(underlay_service_address_changed[35m]),
+              "reason", "LoadBalancerAddressChanged", "", "")
+            unless on (cluster, reason) label_replace(
+              ALERTS{alertname=~"Underlay(CredentialsRefused|RoutesMissing)"}
+                or last_over_time(ALERTS{alertname=~"Underlay(CredentialsRefused|RoutesMissing)", alertstate="firing"}[35m]),
+              "reason", "RoutesBlocked", "", "")
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} reports lost {{ $labels.harm }}. Find the objects with: kubectl get events -A --field-selector reason={{ $labels.reason }}"
+          runbook: docs/how-to/monitor.md#traffic-or-data-was-lost
       # A standby does not call OpenStack, and exports 0. A recent response means that only some services are down.
       - alert: UnderlayCloudUnreachable
         expr: |-
@@ -169,7 +234,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} cannot reach OpenStack. Existing resources keep working, but no new ones are created."
-          runbook: docs/how-to/routes-do-not-work.md#does-the-cloud-answer
+          runbook: docs/how-to/troubleshoot-nodes-and-routes.md#check-the-connection-to-openstack
       # Keystone returns 404 for a deleted application credential, and 403 for a user who is locked out. The other
       # services return 401 if an access rule is missing, but also if a token cannot be replaced because Keystone is down.
       - alert: UnderlayCredentialsRefused
@@ -184,7 +249,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "OpenStack keeps rejecting the credentials of {{ $labels.job }}. They are wrong, expired or deleted, or lack an access rule."
-          runbook: docs/how-to/rotate-credentials.md#if-the-old-credential-is-gone-already
+          runbook: docs/how-to/rotate-credentials.md#expired-or-deleted-credentials
       - alert: UnderlayCloudConfInvalid
         expr: max by (cluster, namespace, job) (underlay_cloud_conf_errors) > 0
         for: 10m
@@ -244,4 +309,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.rpc }} keeps failing{{ with $labels.object }} for {{ . }}{{ end }}. The events and the CSI driver's log have the cause."
-          runbook: docs/how-to/volumes-do-not-work.md#first-where-is-it-broken
+          runbook: docs/how-to/troubleshoot-volumes.md#check-the-pvc-and-the-pod

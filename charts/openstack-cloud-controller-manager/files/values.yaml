@@ -20,6 +20,10 @@ cluster:
   # The cluster CIDR of kube-controller-manager, such as 10.244.0.0/16, or two comma-separated CIDRs for dual-stack.
   # Setting it enables pod routes. Leave it empty with an overlay network.
   cidr: ""
+  # The pod range of a network plugin with its own IPAM, such as 10.244.0.0/16, or two comma-separated CIDRs for
+  # dual-stack. Setting it allows the range on the port of every node, so that the plugin needs no tunnel. It overrides
+  # cidr, and removes the cluster's pod routes.
+  allowCIDR: ""
 
 # The sections of cloud.conf, with the keys of docs/reference/cloud-conf.md.
 cloudConfig:
@@ -48,7 +52,7 @@ secret:
   # The Secret's name, in the namespace of the release.
   name: cloud-config
 
-# A token of the controller's ServiceAccount, to log in with: docs/how-to/log-in-without-a-secret.md.
+# A token of the controller's ServiceAccount, to log in with: docs/how-to/authenticate-with-oidc.md.
 serviceAccountToken:
   # The audience that Keystone expects. With it the token is at /var/run/secrets/openstack/token. Default: no token.
   audience: ""
@@ -143,7 +147,7 @@ extraRules: []
 # When you upgrade from another chart, copy unset values from the installed pods and preserve them in later upgrades.
 keepInstalled: true
 
-# A ValidatingAdmissionPolicy for clusters that teams share: docs/how-to/share-a-cluster.md.
+# A ValidatingAdmissionPolicy for clusters that teams share: docs/how-to/isolate-tenants.md.
 admissionPolicy:
   # Create the policy. Requires Kubernetes 1.30.
   enabled: false

@@ -37,6 +37,7 @@ annotations:
 {{- define "openstack-cloud-controller-manager.args" -}}
   {{- $args := list "--cloud-config=$(CLOUD_CONFIG)" "--cluster-name=$(CLUSTER_NAME)" -}}
   {{- with .Values.cluster.cidr }}{{ $args = concat $args (list (printf "--cluster-cidr=%s" .) "--configure-cloud-routes=true") }}{{ end -}}
+  {{- with .Values.cluster.allowCIDR }}{{ $args = append $args (printf "--allow-cluster-cidr=%s" .) }}{{ end -}}
   {{- if eq .Values.hosted.cluster "management" -}}
     {{- range list "kubeconfig" "authentication-kubeconfig" "authorization-kubeconfig" }}{{ $args = append $args (printf "--%s=/etc/workload/kubeconfig" .) }}{{ end -}}
   {{- end -}}

@@ -19,13 +19,6 @@ result may replace working pods and is unlikely to run, it stops.
   {{- $repository := ternary $own $values.repository $otherRepository -}}
   {{- $chosen := and $values.tag (not $otherRepository) (not $otherTag) -}}
   {{- if not $chosen }}{{ $tag = $root.Chart.AppVersion }}{{ end -}}
-  {{- /* The default of the first charts was latest, and the registry may have no other tag. */ -}}
-  {{- if and (not $chosen) (not $installed.other) (eq $running (print $repository ":latest")) -}}
-    {{- if ne (include "openstack-cloud-controller-manager.onNodes" (print $repository ":" $tag)) "yes" -}}
-      {{- include "openstack-cloud-controller-manager.note" (list $root (printf "The pods keep the tag latest. Push the image %s and set %s.tag=%s." $tag $path $tag)) -}}
-      {{- $tag = "latest" -}}
-    {{- end -}}
-  {{- end -}}
   {{- $image := include "openstack-cloud-controller-manager.reference" (list $repository $tag) -}}
   {{- $_ := set $installed "image" $image -}}
 

@@ -72,6 +72,7 @@
   {{- $given := list "/bin/.*" "--v=.*" "--cloud-config=\\$\\(CLOUD_CONFIG\\)" "--cluster-name=\\$\\(CLUSTER_NAME\\)" "--cloud-provider=openstack" "--use-service-account-credentials=.*" "--address=.*" "--bind-address=127\\.0\\.0\\.1" -}}
   {{- if $monitored }}{{ $given = append $given "--bind-address=0\\.0\\.0\\.0" }}{{ end -}}
   {{- if $root.Values.cluster.cidr }}{{ $given = concat $given (list "--cluster-cidr=.*" "--configure-cloud-routes=.*") }}{{ end -}}
+  {{- if $root.Values.cluster.allowCIDR }}{{ $given = append $given "--allow-cluster-cidr=.*" }}{{ end -}}
   {{- $args := list -}}
   {{- range $container.args -}}
     {{- if and (hasPrefix "--controllers=" .) (not (hasKey $values "enabledControllers")) -}}

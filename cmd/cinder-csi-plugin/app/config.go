@@ -71,7 +71,7 @@ func read(paths []string) (*config.Config, config.Report) {
 		if err != nil {
 			return config.Load(path) // returns the error
 		}
-		all.Write(text)
+		all.Write(config.Decode(text))
 		all.WriteString("\n")
 	}
 	cfg, report := config.Read(&all, strings.Join(paths, "+"), config.OSEnv())
@@ -93,6 +93,9 @@ func globals(cfg *config.Config) map[string]*config.Global {
 
 // reload reads the credentials of a cloud again after one of their files changed.
 func reload(paths []string, name string) (config.Global, error) {
+	if slices.ContainsFunc(paths, smallfile.IsPipe) {
+		return config.Global{}, smallfile.ErrPipeReadOnce
+	}
 	cfg, report := read(paths)
 	report.Problems = slices.DeleteFunc(report.Problems, func(p config.Problem) bool {
 		return p.Section != "" && (p.Section != "Global" || p.Subsection != name)

@@ -53,7 +53,7 @@ func newController(ctx context.Context, f *flags, cfg *config.Config, api *clust
 	if api == nil {
 		return controller.New(clients, first, f.cluster, controller.LogOnly{}, o)
 	}
-	o.PersistentVolumes, o.Identity, o.Nodes, o.StorageClasses = api, api, api, api
+	o.PersistentVolumes, o.Identity, o.Nodes, o.StorageClasses, o.Pods = api, api, api, api, api
 	o.Claims, o.IgnoreAffinity = api, !f.claimAnnotations
 	return controller.New(clients, first, f.cluster, cluster.NewRecorder(api), o)
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"underlay/internal/confwatch"
 	"underlay/internal/telemetry"
 	"underlay/pkg/config"
+	"underlay/pkg/config/confwatch"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/cluster"
 )

@@ -28,7 +28,7 @@ const (
 
 // NodeSettingsMissing is the event about settings that only the controller's cloud.conf has.
 var NodeSettingsMissing = telemetry.Event{
-	Reason: "NodeSettingsMissing", Type: "Warning", Object: "CSIDriver",
+	Reason: "NodeSettingsMissing", Type: "Warning", Object: "CSIDriver", Harm: telemetry.NoLoss,
 	Meaning: "The CSI controller's `cloud.conf` has settings for the node plugin, but the nodes have their own configuration, which lacks them. " +
 		"The event repeats every 30 minutes and appears in `kubectl get events -A`.",
 	Advice: "Copy the settings to the chart value `csi.plugin.nodePlugin.cloudConfig`, or to `manifests/csi/node.conf`.",
@@ -72,6 +72,7 @@ func warnAboutNodeSettings(ctx context.Context, cfg *config.Config, api *cluster
 	message := fmt.Sprintf("cloud.conf has settings that the nodes lack: %s. Copy them to the chart value csi.plugin.nodePlugin.cloudConfig, or to manifests/csi/node.conf",
 		strings.Join(missing, "; "))
 	klog.FromContext(ctx).Info(message, "reason", e.Reason)
+	e.Count()
 	if api == nil {
 		return
 	}

@@ -58,7 +58,7 @@ func TestFlags_Defaults(t *testing.T) {
 }
 
 func TestOwnFlags(t *testing.T) {
-	want := map[string]bool{"user-agent": true, "node-deletion-brake": true, "node-failover-grace-period": true, "cloud-check-bind-address": true}
+	want := map[string]bool{"user-agent": true, "node-deletion-brake": true, "node-failover-grace-period": true, "allow-cluster-cidr": true, "cloud-check-bind-address": true}
 	if diff := cmp.Diff(want, OwnFlags()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}

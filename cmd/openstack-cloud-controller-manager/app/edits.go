@@ -13,22 +13,23 @@ import (
 	"k8s.io/client-go/kubernetes"
 	appconfig "k8s.io/cloud-provider/app/config"
 
-	"underlay/internal/confwatch"
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
+	provider "underlay/pkg/cloudprovider"
 	"underlay/pkg/config"
+	"underlay/pkg/config/confwatch"
 )
 
 // watchEdits returns the watch of cloud.conf. Its events are on the leader lease, whose name tells the controller
 // managers of a cluster apart.
-func watchEdits(c *appconfig.CompletedConfig, path string, start config.Reading) confwatch.Watch {
+func watchEdits(c *appconfig.CompletedConfig, path string, routes provider.RouteFlags, start config.Reading) confwatch.Watch {
 	election := c.ComponentConfig.Generic.LeaderElection
 	lease := v1.ObjectReference{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Namespace: election.ResourceNamespace, Name: election.ResourceName}
 	return confwatch.Watch{
 		Program: "the controller manager",
 		Files:   start.Config.Global.WatchFiles,
 		Read: func() confwatch.Edit {
-			cfg, report := config.Load(path)
+			cfg, report := readConfig(path, routes)
 			now := config.Reading{Config: cfg, Problems: slices.DeleteFunc(report.Problems, isCSIProblem)}
 			return confwatch.Edit(now.EditSince(start, config.Controller))
 		},

@@ -17,11 +17,14 @@ type flags struct {
 	deletionBrake int
 	failoverGrace time.Duration
 	checkAddress  string
+	allowedCIDR   string
 }
 
 func (f *flags) addTo(set *pflag.FlagSet) {
 	set.StringArrayVar(&f.userAgent, "user-agent", nil,
 		"Text to add to the User-Agent of every OpenStack request. May be repeated.")
+	set.StringVar(&f.allowedCIDR, "allow-cluster-cidr", "",
+		"Pod range to allow on the port of every node, so that a network plugin with its own IPAM needs no tunnel: one CIDR, or one of each family with a comma. The router gets no routes, and loses those of this cluster. Overrides [Route] in cloud.conf, --cluster-cidr and --configure-cloud-routes, and runs the route controller even if --controllers omits it.")
 	set.IntVar(&f.deletionBrake, "node-deletion-brake", instances.DefaultBrakePercent,
 		"Keep nodes whose servers are missing when more than this percentage of all nodes, and more than 3, are missing at once, or when all are missing and a node is ready. 0 disables this protection.")
 	set.DurationVar(&f.failoverGrace, "node-failover-grace-period", 0,

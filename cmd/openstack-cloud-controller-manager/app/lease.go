@@ -9,7 +9,7 @@ import (
 	appconfig "k8s.io/cloud-provider/app/config"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/lease"
+	"underlay/pkg/cloudprovider/lease"
 )
 
 // watchLease ties all clients that are created from c.Kubeconfig afterwards to the leader lease, that of the election

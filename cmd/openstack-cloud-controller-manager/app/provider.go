@@ -18,6 +18,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/rights"
+	"underlay/internal/smallfile"
 	"underlay/internal/text"
 	"underlay/internal/version"
 	provider "underlay/pkg/cloudprovider"
@@ -37,7 +38,8 @@ func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig)
 		return nil, err
 	}
 	path := shared.CloudProvider.CloudConfigFile
-	start, err := loadConfig(path)
+	routes := routeFlags(cmd, flags, c)
+	start, err := loadConfig(path, routes)
 	if err != nil {
 		return nil, err
 	}
@@ -53,15 +55,8 @@ func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig)
 		return nil, fmt.Errorf("create the OpenStack client: %w", err)
 	}
 	p, err := provider.New(cfg, client, c.Client, c.EventRecorder, provider.Options{
-		As: c.ClientBuilder.ClientOrDie,
-		Routes: provider.RouteFlags{
-			ConfigureCloudRoutes: shared.ConfigureCloudRoutes,
-			Explicit:             cmd.Flags().Changed("configure-cloud-routes"),
-			ControllerOff: !controllermanager.IsControllerEnabled(
-				names.NodeRouteController, app.ControllersDisabledByDefault, c.ComponentConfig.Generic.Controllers),
-			ClusterCIDR:       shared.ClusterCIDR,
-			AllocateNodeCIDRs: shared.AllocateNodeCIDRs,
-		},
+		As:                  c.ClientBuilder.ClientOrDie,
+		Routes:              routes,
 		ClusterName:         shared.ClusterName,
 		ServiceWorkers:      int(c.ComponentConfig.ServiceController.ConcurrentServiceSyncs),
 		RegionalProviderID:  os.Getenv("OS_CCM_REGIONAL") == "true",
@@ -69,13 +64,32 @@ func newProvider(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig)
 		DeletionBrake:       flags.deletionBrake,
 		FailoverGracePeriod: flags.failoverGrace,
 		Lease:               holder,
-		AsLeader:            watchEdits(c, path, start).Run,
+		AsLeader:            watchEdits(c, path, routes, start).Run,
 	})
 	if err != nil {
 		return nil, err
 	}
 	serveCloudCheck(flags.checkAddress, client)
 	return p, nil
+}
+
+// routeFlags collects the flags for pod routes. With --allow-cluster-cidr, it also enables the framework's route
+// controller, whose periodic calls keep the address pairs in place.
+func routeFlags(cmd *cobra.Command, flags *flags, c *appconfig.CompletedConfig) provider.RouteFlags {
+	shared, controllers := &c.ComponentConfig.KubeCloudShared, &c.ComponentConfig.Generic.Controllers
+	routes := provider.RouteFlags{
+		ConfigureCloudRoutes: shared.ConfigureCloudRoutes,
+		Explicit:             cmd.Flags().Changed("configure-cloud-routes"),
+		ControllerOff:        !controllermanager.IsControllerEnabled(names.NodeRouteController, app.ControllersDisabledByDefault, *controllers),
+		ClusterCIDR:          shared.ClusterCIDR,
+		AllocateNodeCIDRs:    shared.AllocateNodeCIDRs,
+		AllowClusterCIDR:     flags.allowedCIDR,
+	}
+	if routes.ControllerOff && routes.AllowsClusterCIDR() {
+		klog.Background().Info("Running the route controller for --allow-cluster-cidr, although --controllers omits it; it adds no routes")
+		*controllers = append([]string{names.NodeRouteController}, *controllers...) // the first entry that names it decides
+	}
+	return routes
 }
 
 // replaceClients replaces the clients of the API server, so that denied requests of all of them are
@@ -109,8 +123,8 @@ func userAgent(added []string) string {
 
 // loadConfig reads cloud.conf, logs warnings and notes, and returns all errors at once. Problems in
 // the sections of the CSI driver are only logged.
-func loadConfig(path string) (config.Reading, error) {
-	cfg, report := config.Load(path)
+func loadConfig(path string, routes provider.RouteFlags) (config.Reading, error) {
+	cfg, report := readConfig(path, routes)
 	for _, problem := range report.Problems {
 		if !problem.IsFatal() || isCSIProblem(problem) {
 			klog.Background().Info("cloud.conf: "+problem.Error(), "severity", problem.Severity)
@@ -123,6 +137,15 @@ func loadConfig(path string) (config.Reading, error) {
 	return config.Reading{Config: cfg, Problems: report.Problems}, nil
 }
 
+// readConfig reads cloud.conf, and applies the flags that override it.
+func readConfig(path string, routes provider.RouteFlags) (*config.Config, config.Report) {
+	cfg, report := config.Load(path)
+	if routes.AllowsClusterCIDR() {
+		config.AllowClusterCIDR(cfg, &report)
+	}
+	return cfg, report
+}
+
 // isCSIProblem reports whether the problem is in a part that only the CSI driver uses: further
 // clouds and volumes.
 func isCSIProblem(p config.Problem) bool {
@@ -132,6 +155,9 @@ func isCSIProblem(p config.Problem) bool {
 // reloadGlobal reads the credentials again after one of their files changed. The other sections are
 // only read at the start.
 func reloadGlobal(path string) (config.Global, error) {
+	if smallfile.IsPipe(path) {
+		return config.Global{}, smallfile.ErrPipeReadOnce
+	}
 	cfg, report := config.Load(path)
 	report.Problems = slices.DeleteFunc(report.Problems, func(p config.Problem) bool {
 		return p.Section != "" && p.Section != "Global" || isCSIProblem(p)

@@ -6,8 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/cleanup"
-	"underlay/internal/tool/help"
+	"underlay/cli/commands/cleanup"
 )
 
 // cleanupOptions are the flags of `underlay cleanup`.
@@ -104,11 +103,8 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.StringVar(&o.Target.Manager, "controller-manager", "", "With --orphans: the controller manager to read, as NAMESPACE/NAME, if the cluster has several.")
 	flags.BoolVar(&o.Force, "force", false, "Continue even if the cluster may still be running.")
 	flags.BoolVarP(&o.Yes, "yes", "y", false, "Remove without asking.")
-	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Overall timeout. Each step can take a quarter of it.")
+	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "How long to continue without progress. A step fails after a quarter of this time without progress.")
 	flags.StringVarP(&o.output, "output", "o", "text", "Output format: text or json. With json, nothing is removed without --yes.")
-	help.Section(flags, "Flags that select what is removed",
-		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes", "delete-backups", "keep-backups")
-	help.Section(flags, targetSection, "cloud-config", "kubeconfig", "context", "os-cloud", "controller-manager")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cleanup.Invalid(err) })
 }
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"underlay/cli/commands/cleanup"
+	"underlay/cli/connect"
 	"underlay/internal/testing/tooltest"
-	"underlay/internal/tool/cleanup"
-	"underlay/internal/tool/connect"
 	simulator "underlay/sandbox/openstack"
 )
 

@@ -12,9 +12,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/tool/connect"
-	"underlay/internal/tool/help"
-	"underlay/pkg/locate"
+	"underlay/cli/connect"
+	"underlay/cli/locate"
 )
 
 // clusterOptions are the flags of the commands that read a running cluster.
@@ -34,9 +33,6 @@ type clusterOptions struct {
 	connect func(kubeconfig string) (kubernetes.Interface, error)
 }
 
-// targetSection is the title of the flags that most commands share.
-const targetSection = "Flags that find the cluster and its cloud"
-
 // flags adds the flags that say where cluster and cloud are, and --output.
 func (o *clusterOptions) flags(cmd *cobra.Command) {
 	o.kubeFlags(cmd)
@@ -47,7 +43,6 @@ func (o *clusterOptions) flags(cmd *cobra.Command) {
 	flags.StringVar(&o.clusterName, "cluster-name", locate.DefaultClusterName, "Override the detected cluster name.")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "Override the detected cluster CIDR.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json.")
-	help.Section(flags, targetSection, "cloud-config", "os-cloud", "controller-manager", "cluster-name", "cluster-cidr")
 }
 
 // kubeFlags adds the flags that say where the cluster is.
@@ -58,7 +53,6 @@ func (o *clusterOptions) kubeFlags(cmd *cobra.Command) {
 	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "Path of the kubeconfig file. Default: the same as kubectl.")
 	flags.StringVar(&o.context, "context", "", "The kubeconfig context. Default: the current context.")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "The namespace. Default: the namespace of the current context.")
-	help.Section(flags, targetSection, "kubeconfig", "context")
 }
 
 func (o *clusterOptions) check() (err error) {

@@ -11,10 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"underlay/cli/commands/explain"
+	"underlay/cli/connect"
 	"underlay/internal/lists"
 	"underlay/internal/smallfile"
-	"underlay/internal/tool/connect"
-	"underlay/internal/tool/explain"
 )
 
 // completionTimeout is how long a shell waits for the cluster after Tab.

@@ -9,9 +9,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/cli/connect"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/tooltest"
-	"underlay/internal/tool/connect"
 )
 
 func TestComplete_Targets(t *testing.T) {

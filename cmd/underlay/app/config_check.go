@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/configcheck"
+	"underlay/cli/commands/configcheck"
+	"underlay/pkg/config"
 )
 
 // NewConfigCommand returns `underlay config`, which inspects a cloud.conf.
@@ -28,6 +30,7 @@ type configCheckOptions struct {
 	configcheck.Command
 	output      string
 	clusterCIDR []string
+	allowedCIDR []string
 }
 
 func newConfigCheckCommand() *cobra.Command {
@@ -75,6 +78,7 @@ there are errors, or a cloud check failed or got no response.`,
 	flags.BoolVar(&o.Cloud, "cloud", false, "also run read-only checks against OpenStack")
 	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "with --cloud and without FILE: the cloud in clouds.yaml; default OS_CLOUD, or an openrc")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "with --cloud: the CIDR of the pods")
+	flags.StringSliceVar(&o.allowedCIDR, "allow-cluster-cidr", nil, "check for a controller manager that runs with this flag and range; overrides --cluster-cidr")
 	flags.StringVar(&o.Preflight.Subnet, "subnet", "", "with --cloud: name or ID of the nodes' subnet, if the project has several")
 	flags.StringVar(&o.Preflight.Group, "security-group", "", "with --cloud: name or ID of the nodes' security group")
 	flags.DurationVar(&o.Preflight.Timeout, "timeout", 30*time.Second, "with --cloud: timeout for each request")
@@ -99,6 +103,10 @@ func (o *configCheckOptions) check(cmd *cobra.Command, args []string) (err error
 	case o.Preflight.Timeout <= 0:
 		return errors.New("--timeout: must be more than 0")
 	}
-	o.Preflight.ClusterCIDRs, err = parseCIDRs(o.clusterCIDR)
+	if o.AllowClusterCIDR = len(o.allowedCIDR) > 0; o.AllowClusterCIDR {
+		o.Preflight.ClusterCIDRs, err = config.ParseClusterCIDRs("--allow-cluster-cidr", strings.Join(o.allowedCIDR, ","))
+	} else {
+		o.Preflight.ClusterCIDRs, err = parseCIDRs(o.clusterCIDR)
+	}
 	return errors.Join(err, checkFormat(o.output))
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/cli/commands/configcheck"
 	"underlay/internal/testing/tooltest"
-	"underlay/internal/tool/configcheck"
 )
 
 func TestConfigCheck_Cloud(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/explain"
+	"underlay/cli/commands/explain"
 )
 
 // explainOptions are the flags of `underlay explain`.

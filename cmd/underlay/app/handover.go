@@ -1,21 +1,17 @@
 package app
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/handover"
+	"underlay/cli/commands/handover"
 )
 
 // handoverOptions are the flags of `underlay handover`.
 type handoverOptions struct {
 	clusterOptions
-	run     handover.Options
-	timeout time.Duration
+	run handover.Options
 }
 
 // NewHandoverCommand returns `underlay handover`.
@@ -48,16 +44,14 @@ specified.`,
   underlay handover --from-context blue -n shop service/web pvc/data --apply
   underlay handover --from 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11 --from blue`,
 		PreRunE: func(*cobra.Command, []string) error {
-			if o.timeout <= 0 {
+			if o.run.Timeout <= 0 {
 				return errors.New("--timeout: must be more than 0")
 			}
 			return o.check()
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, cancel := context.WithTimeoutCause(cmd.Context(), o.timeout, fmt.Errorf("--timeout of %s has passed", o.timeout))
-			defer cancel()
 			o.run.Target, o.run.Objects, o.run.JSON = o.target(), args, o.output == "json"
-			return handover.Run(withoutLogs(ctx), o.run, cmd.OutOrStdout())
+			return handover.Run(withoutLogs(cmd.Context()), o.run, cmd.OutOrStdout())
 		},
 	}
 	flags := cmd.Flags()
@@ -67,7 +61,7 @@ specified.`,
 	flags.BoolVar(&o.run.Apply, "apply", false, "Perform the transfer.")
 	flags.StringVar(&o.run.StorageClass, "storage-class", "", "The StorageClass of the new PVCs. Default: the original one, or inferred from the volume type.")
 	flags.BoolVar(&o.run.Revoked, "old-credentials-revoked", false, "Confirm that the old cluster cannot access OpenStack, and so cannot reclaim resources.")
-	flags.DurationVar(&o.timeout, "timeout", 15*time.Minute, "Overall timeout.")
+	flags.DurationVar(&o.run.Timeout, "timeout", handover.DefaultTimeout, "How long to continue without progress.")
 	o.flags(cmd)
 	flags.Lookup("namespace").Usage = "The namespace to transfer from. Default: the context's namespace if you specify resources, otherwise all."
 	return cmd

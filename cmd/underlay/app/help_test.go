@@ -1,15 +1,13 @@
 package app
 
 import (
-	"bytes"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"underlay/internal/tool/help"
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 )
 
 // allCommands returns the command tree with what cobra adds at the start.
@@ -27,17 +25,10 @@ func allCommands() []*cobra.Command {
 func TestHelp_FitsWidth(t *testing.T) {
 	for _, cmd := range allCommands() {
 		_, piped := run(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
-		texts := map[int]string{80: piped}
-		for _, width := range []int{64, 110} {
-			var out bytes.Buffer
-			help.Write(&out, &report.Page{Width: width}, cmd)
-			texts[width] = out.String()
-		}
-		for width, shown := range texts {
-			for line := range strings.SplitSeq(shown, "\n") {
-				if report.Length(line) > width {
-					t.Errorf("%s: wider than %d columns: %s", cmd.CommandPath(), width, line)
-				}
+		for line := range strings.SplitSeq(piped, "\n") {
+			// cobra writes the descriptions of the completion commands.
+			if report.Length(line) > report.NarrowWidth && !strings.Contains(cmd.CommandPath(), "completion") {
+				t.Errorf("%s: wider than %d columns: %s", cmd.CommandPath(), report.NarrowWidth, line)
 			}
 		}
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
@@ -50,11 +41,19 @@ func TestHelp_FitsWidth(t *testing.T) {
 
 func TestHelp_GroupsCommandsByTask(t *testing.T) {
 	_, shown := run(t, "--help")
-	_, others, _ := strings.Cut(shown, "Other commands:")
+	_, others, _ := strings.Cut(shown, "Additional Commands:")
 	for _, cmd := range NewRootCommand().Commands() {
 		row := "\n  " + cmd.Name() + " "
 		if !strings.Contains(shown, row) || strings.Contains(others, row) != (cmd.Name() == "version") {
 			t.Errorf("%s belongs to no task in\n%s", cmd.Name(), shown)
 		}
+	}
+}
+
+func TestHelp_ExamplesOfPlugin(t *testing.T) {
+	var out strings.Builder
+	RunAs(t.Context(), "kubectl-underlay", []string{"config", "check", "--help"}, &out, &out)
+	if !strings.Contains(out.String(), "Examples:\n  kubectl underlay config check ") {
+		t.Errorf("the examples do not call the plugin:\n%s", &out)
 	}
 }

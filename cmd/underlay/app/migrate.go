@@ -6,8 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/help"
-	"underlay/internal/tool/migrate"
+	"underlay/cli/commands/migrate"
 )
 
 // migrateOptions are the flags of `underlay migrate`.
@@ -62,13 +61,12 @@ back; 2 changes are pending, or a problem must be fixed first.`,
 	flags.StringSliceVar(&o.run.Only, "only", nil, "Migrate only ccm, csi or the workload NAMESPACE/NAME. May be repeated.")
 	flags.BoolVar(&o.run.Apply, "apply", false, "Perform the migration instead of a dry run.")
 	flags.BoolVar(&o.run.Back, "back", false, "Roll back to upstream.")
-	flags.BoolVar(&o.run.Force, "force", false, "Migrate even if a check fails or cannot run, or another tool would revert the change. With --back, keep the upstream image even if it fails.")
+	flags.BoolVar(&o.run.Force, "force", false, "Migrate even if a check fails or cannot run, or another tool would revert the change. With --back, keep the upstream image even if it fails, or lacks --allow-cluster-cidr.")
 	flags.StringVar(&o.cloudConfig, "cloud-config", "", "A copy of the controller manager's cloud.conf, if the file is stored on the nodes.")
 	flags.StringVar(&o.osCloud, "os-cloud", "", "Read the cloud with the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.run.Account, "account", "", "The Kubernetes user that the controller manager authenticates as, if its kubeconfig is stored on the nodes.")
 	flags.DurationVar(&o.run.Timeout, "timeout", 5*time.Minute, "Revert an object if its new Pods make no progress for this long.")
 	flags.DurationVar(&o.run.Watch, "watch", 20*time.Second, "How long everything must stay healthy before the migration is complete.")
 	flags.StringVarP(&o.output, "output", "o", "text", "text or json.")
-	help.Section(flags, targetSection, "cloud-config", "os-cloud")
 	return cmd
 }

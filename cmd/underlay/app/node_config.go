@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/nodeconfig"
+	"underlay/cli/commands/nodeconfig"
 )
 
 var nodeConfigFormats = []string{"cloud-init", "ignition", "files"}
@@ -43,7 +43,7 @@ route limit does not apply. All nodes must be on one network.
 Exit code: 0 success; 1 an error, such as overlapping ranges.`,
 		Example: "  underlay node-config --cluster-cidr 10.244.0.0/16 --cloud-config cloud.conf\n" +
 			"  underlay node-config --cluster-cidr 10.244.0.0/16 --subnet nodes -o ignition\n" +
-			"  underlay node-config --cluster-cidr 10.244.0.0/16 --subnet 10.0.0.0/24 --dir node",
+			"  underlay node-config --cluster-cidr 10.244.0.0/16 --subnet 10.0.0.0/24 \\\n    --dir node",
 		Args:    cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return c.checkFlags(cmd) },
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -3,7 +3,7 @@ package app
 import (
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/plan"
+	"underlay/cli/commands/plan"
 )
 
 // NewPlanCommand returns `underlay plan`.
@@ -26,7 +26,7 @@ deleted and created again. Run it with the new version before an upgrade.
 
 Exit code: 0 no changes; 1 a request failed, a Service is invalid, or a node
 cannot get a route; 2 changes are pending.`,
-		Example: "  underlay plan\n  underlay plan --cloud-config cloud.conf --cluster-name blue --cluster-cidr 10.244.0.0/16",
+		Example: "  underlay plan\n  underlay plan --cloud-config cloud.conf --cluster-name blue \\\n    --cluster-cidr 10.244.0.0/16",
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return o.check() },
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -1,5 +1,5 @@
 // Package app is the command line of underlay, with the flags and the wiring of each command. The work is in
-// internal/tool and sandbox.
+// cli/commands and sandbox.
 package app
 
 import (
@@ -7,11 +7,11 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/help"
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 	"underlay/internal/version"
 )
 
@@ -35,6 +35,7 @@ func RunAs(ctx context.Context, program string, args []string, stdout, stderr io
 	case "kubectl-underlay":
 		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl underlay"}
 		root.CompletionOptions.DisableDefaultCmd = true // that of kubectl serves
+		usePluginInExamples(root)
 	}
 	root.SetArgs(args)
 	root.SetOut(stdout)
@@ -73,16 +74,24 @@ func NewRootCommand() *cobra.Command {
 	addTask(root, "Migrate or delete a cluster", NewMigrateCommand(), NewHandoverCommand(), NewCleanupCommand())
 	addTask(root, "Try it without a cloud", NewDemoCommand(), NewSimulateCommand())
 	root.AddCommand(newVersionCommand())
-	help.Install(root)
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", ".FlagUsagesWrapped 80 "))
 	addCompletions(root)
 	return root
 }
 
 // addTask adds commands that the help lists under one title.
 func addTask(root *cobra.Command, title string, commands ...*cobra.Command) {
-	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
 	for _, command := range commands {
 		command.GroupID = title
 	}
 	root.AddCommand(commands...)
+}
+
+// usePluginInExamples makes the examples of a command and its subcommands call the kubectl plugin.
+func usePluginInExamples(cmd *cobra.Command) {
+	cmd.Example = strings.ReplaceAll(cmd.Example, " underlay ", " kubectl underlay ")
+	for _, sub := range cmd.Commands() {
+		usePluginInExamples(sub)
+	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/help"
 	"underlay/sandbox/simulate"
 )
 
@@ -15,17 +14,20 @@ func NewSimulateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate",
 		Short: "Run a simulated OpenStack with a live page",
-		Long: `Runs a simulated OpenStack (Keystone, Nova, Neutron, Octavia, Cinder, and a little of
-Glance and Barbican) until Ctrl-C. It prints a cloud.conf and a clouds.yaml for itself; the live page shows
-what it holds. Everything is in memory and gone at the end.
+		Long: `Runs a simulated OpenStack (Keystone, Nova, Neutron, Octavia, Cinder, and a
+little of Glance and Barbican) until Ctrl-C. It prints a cloud.conf and a
+clouds.yaml for itself; the live page shows what it holds. Everything is in
+memory and gone at the end.
 
-A fault is MATCH:WHAT[:KEY=VALUE...]. MATCH is a method and a path, in which * matches
-anything. WHAT is an HTTP status from 400 to 599, drop (the connection breaks) or hang
-(no response). Keys: when=before|after (after: the request still takes effect), nth=N
-(only call N), every=N, times=N, retry-after=DURATION, type=TEXT and message=TEXT.`,
+A fault is MATCH:WHAT[:KEY=VALUE...]. MATCH is a method and a path, in which *
+matches anything. WHAT is an HTTP status from 400 to 599, drop (the connection
+breaks) or hang (no response). Keys: when=before|after (after: the request still
+takes effect), nth=N (only call N), every=N, times=N, retry-after=DURATION,
+type=TEXT and message=TEXT.`,
 		Example: `  underlay simulate --write-config ./lab
   underlay simulate --fault 'PUT /v2.0/ports/*:503:nth=2' --latency real
-  underlay simulate --fault 'PUT /v2.0/routers/*:drop:when=after:times=1' --atomic-routes=false
+  underlay simulate --fault 'PUT /v2.0/routers/*:drop:when=after:times=1' \
+    --atomic-routes=false
   underlay simulate --volume-devices /var/tmp/volumes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return simulate.Run(cmd.Context(), o, cmd.OutOrStdout()) },
@@ -59,7 +61,4 @@ func simulateFlags(cmd *cobra.Command, o *simulate.Options) {
 	flags.StringVar(&o.VolumeDevices, "volume-devices", "",
 		"Keep volumes as sparse files in this folder, and expose attached volumes as local block devices (requires Linux and root). The command owns the folder and empties it at startup and on exit.")
 	flags.StringArrayVar(&o.Faults, "fault", nil, "Make calls fail, as MATCH:WHAT[:KEY=VALUE...]. May be repeated.")
-	help.Section(flags, "Flags for Neutron", "atomic-routes", "address-pairs", "port-security", "max-routes", "route-quota")
-	help.Section(flags, "Flags for Octavia", "octavia-version", "load-balancer-create", "load-balancer-update", "traffic")
-	help.Section(flags, "Flags for a slow or failing cloud", "latency", "rate-limit", "fault")
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/status"
+	"underlay/cli/commands/status"
 )
 
 // NewStatusCommand returns `underlay status`.

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/cli/connect"
 	"underlay/internal/lists"
 	"underlay/internal/text"
-	"underlay/internal/tool/connect"
 )
 
 // mention matches a subcommand in a text, with what stands just before it and the rest of its line.
@@ -57,7 +57,7 @@ func suggestions(t *testing.T) (all []suggestion) {
 		}
 		return nil
 	}
-	for _, folder := range []string{"cmd", "internal", "pkg", "sandbox/demo", "sandbox/simulate"} {
+	for _, folder := range []string{"cli", "cmd", "internal", "pkg", "sandbox/demo", "sandbox/simulate"} {
 		if err := filepath.WalkDir(filepath.Join("../../..", folder), visit); err != nil {
 			t.Fatal(err)
 		}

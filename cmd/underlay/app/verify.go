@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/verify"
+	"underlay/cli/commands/verify"
 )
 
 // verifyOptions are the flags of `underlay verify`.
@@ -27,6 +27,7 @@ func (o *verifyOptions) command() *cobra.Command {
   source address  the receiver sees the sender's own address
   full MTU        packets of the pods' MTU arrive unfragmented
   pod to node     the kubelet's port on the same three nodes
+  node to pod     TCP and UDP from each node's host network to two others
   DNS             pods resolve a Service
   Keystone        pods resolve its name and connect to it
   egress          with --egress: a TCP connection from every node's pods
@@ -38,6 +39,9 @@ func (o *verifyOptions) command() *cobra.Command {
 Each failure is reported with its cause and a fix. The probes are unprivileged
 and use the installed Underlay image. OpenStack credentials are optional, and
 are used read-only to diagnose failures.
+
+The node to pod check runs pods on the host network, in a second temporary
+namespace unless you set --namespace. It is skipped if the cluster refuses them.
 
 Because some clusters block egress, the Keystone check fails only if the CSI
 controller needs that connection. Otherwise, it reports a warning.

@@ -8,9 +8,9 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/cli/report"
+	"underlay/cli/verify"
 	"underlay/internal/testing/kubetest"
-	"underlay/internal/tool/report"
-	"underlay/pkg/verify"
 )
 
 // runVerify runs the command without a cloud, on a cluster whose only node is not ready.

@@ -3,7 +3,7 @@ package app
 import (
 	"github.com/spf13/cobra"
 
-	"underlay/internal/tool/report"
+	"underlay/cli/report"
 )
 
 // newVersionCommand returns `underlay version`, which prints what --version does.

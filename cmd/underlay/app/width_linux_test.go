@@ -11,8 +11,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/cli/report"
 	"underlay/internal/testing/tooltest"
-	"underlay/internal/tool/report"
 	simulator "underlay/sandbox/openstack"
 )
 

@@ -12,7 +12,7 @@ import (
 func New(o demo.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run pod routes, a load balancer and a volume on a simulated OpenStack",
+		Short: "Run pod routes, a load balancer and a volume on a simulated cloud",
 		Long: `Starts a real Kubernetes control plane, a simulated OpenStack and the cloud
 controller manager on this machine. Nodes join, a volume is attached, a Service
 gets a load balancer, and a server is deleted. The demo calls the CSI controller

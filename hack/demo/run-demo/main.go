@@ -9,8 +9,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"underlay/cli/report"
 	"underlay/cmd/underlay/democommand"
-	"underlay/internal/tool/report"
 	"underlay/sandbox/demo"
 )
 

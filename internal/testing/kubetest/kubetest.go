@@ -10,11 +10,13 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 	cloudproviderapi "k8s.io/cloud-provider/api"
 
@@ -67,12 +69,16 @@ func Get[T Object](t testing.TB, client Client[T], name string) T {
 	return object
 }
 
+// conflictBackoff retries for at least five seconds. Several controllers write to a new Node within a fraction of a
+// second, which can use up the five attempts of retry.DefaultRetry.
+var conflictBackoff = wait.Backoff{Steps: 500, Duration: 10 * time.Millisecond, Jitter: 1}
+
 // Update changes an object, and again after a conflict. Each part of the change takes the request that the API server
 // has for it: an update, then an update of the status, then a deletion if the change sets DeletionTimestamp.
 func Update[T Object](t testing.TB, client Client[T], name string, change func(T)) T {
 	t.Helper()
 	var old, wanted, updated T
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() (err error) {
+	err := retry.RetryOnConflict(conflictBackoff, func() (err error) {
 		if old, err = client.Get(t.Context(), name, metav1.GetOptions{}); err != nil {
 			return err
 		}
@@ -84,7 +90,7 @@ func Update[T Object](t testing.TB, client Client[T], name string, change func(T
 		return err
 	})
 	if status, has := client.(statusClient[T]); err == nil && has && !samePart(old, wanted, "Status") {
-		err = retry.RetryOnConflict(retry.DefaultRetry, func() (err error) {
+		err = retry.RetryOnConflict(conflictBackoff, func() (err error) {
 			if updated, err = client.Get(t.Context(), name, metav1.GetOptions{}); err != nil {
 				return err
 			}

@@ -4,7 +4,7 @@ package porttest
 import (
 	"testing"
 
-	"underlay/internal/localport"
+	"underlay/sandbox/localport"
 )
 
 // Reserve returns a TCP port that is the test's until it ends, and at which nothing listens yet.

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"underlay/pkg/verify/probe"
+	"underlay/pkg/probe"
 )
 
 // Network reports whether a request from a pod arrives, and whether its reply does too.
@@ -22,9 +22,19 @@ type Network func(from netip.Addr, to netip.AddrPort, protocol v1.Protocol) (arr
 // Lossless is a network that delivers everything.
 func Lossless(netip.Addr, netip.AddrPort, v1.Protocol) (arrives, answered bool) { return true, true }
 
-// Address returns the address that all probes of a node have: the second of its pod CIDR.
+// Address returns the address that all probes on the pod network of a node have: the second of its pod CIDR.
 func Address(node *v1.Node) netip.Addr {
 	return netip.MustParsePrefix(node.Spec.PodCIDR).Addr().Next().Next()
+}
+
+// addressOf returns the address of a probe, which on the host network is the node's first InternalIP.
+func addressOf(pod *v1.Pod, node *v1.Node) netip.Addr {
+	for _, address := range node.Status.Addresses {
+		if pod.Spec.HostNetwork && address.Type == v1.NodeInternalIP {
+			return netip.MustParseAddr(address.Address)
+		}
+	}
+	return Address(node)
 }
 
 const (
@@ -80,7 +90,7 @@ func (k *kubelets) sync(ctx context.Context) {
 			continue
 		}
 		if node, err := k.client.CoreV1().Nodes().Get(ctx, pod.Spec.NodeName, metav1.GetOptions{}); err == nil {
-			k.start(pod, Address(node))
+			k.start(pod, addressOf(pod, node))
 			_, _ = pods.UpdateStatus(ctx, pod, metav1.UpdateOptions{})
 		}
 	}

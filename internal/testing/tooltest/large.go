@@ -22,13 +22,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"underlay/cli/explain"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
-	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
 	simulator "underlay/sandbox/openstack"
@@ -97,7 +97,7 @@ func (w *Large) addNodes(count int) {
 		w.add(kubetest.Node(server, cidr))
 	}
 	w.Cloud.SetRoutes(w.RouterID, routes)
-	rules := []tree.RuleMatch{
+	rules := []neutron.RuleMatch{
 		{Direction: "ingress", EtherType: "IPv4", RemotePrefix: largePods.String()},
 		{Direction: "ingress", EtherType: "IPv4", RemotePrefix: "192.168.0.0/18", Protocol: "tcp", PortMin: 30000, PortMax: 32767},
 	}

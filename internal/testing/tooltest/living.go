@@ -21,10 +21,10 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
 
+	"underlay/cli/connect"
+	"underlay/internal/neutron"
 	"underlay/internal/testing/kubetest"
-	"underlay/internal/tool/connect"
 	"underlay/pkg/loadbalancer"
-	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -216,7 +216,7 @@ func (w *Living) Healthy() {
 	}
 	group := w.Cloud.Port(w.Stack.Servers[0].PortIDs[0]).SecurityGroups[0]
 	err = errors.Join(
-		s.Cloud.CreateRules(w.T.Context(), group, "", []tree.RuleMatch{{Direction: "ingress", EtherType: "IPv4", RemotePrefix: "10.244.0.0/16"}}),
+		s.Cloud.CreateRules(w.T.Context(), group, "", []neutron.RuleMatch{{Direction: "ingress", EtherType: "IPv4", RemotePrefix: "10.244.0.0/16"}}),
 		w.Kube.Tracker().Add(&coordination.Lease{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "cloud-controller-manager"}, Spec: coordination.LeaseSpec{HolderIdentity: new("control-0")},
 		}),

@@ -1,4 +1,4 @@
-# Lets only administrators keep a floating IP beyond its Service: docs/how-to/share-a-cluster.md. Needs Kubernetes 1.30.
+# Lets only administrators keep a floating IP beyond its Service: docs/how-to/isolate-tenants.md. Needs Kubernetes 1.30.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -97,12 +97,12 @@ func (r *jobRun) recordIfNoRouter(err error, networkID string) error {
 // description. A nil argument leaves the attachment or the description unchanged.
 func (r *jobRun) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) error {
 	var updated tree.FloatingIP
-	api, observed, err := r.floatingIPPrecondition(ctx, id)
+	observed, err := r.floatingIPPrecondition(ctx, id)
 	switch {
 	case err != nil:
 		return err
 	case observed != nil:
-		updated, err = api.UpdateUnchangedFloatingIP(ctx, *observed, to, description)
+		updated, err = r.Cloud.UpdateUnchangedFloatingIP(ctx, *observed, to, description)
 	default:
 		updated, err = r.Cloud.UpdateFloatingIP(ctx, id, to, description)
 	}
@@ -113,12 +113,12 @@ func (r *jobRun) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, 
 }
 
 func (r *jobRun) deleteFloatingIP(ctx context.Context, id string) error {
-	api, observed, err := r.floatingIPPrecondition(ctx, id)
+	observed, err := r.floatingIPPrecondition(ctx, id)
 	switch {
 	case err != nil:
 		return err
 	case observed != nil:
-		err = api.DeleteUnchangedFloatingIP(ctx, *observed)
+		err = r.Cloud.DeleteUnchangedFloatingIP(ctx, *observed)
 	default:
 		err = r.Cloud.DeleteFloatingIP(ctx, id)
 	}
@@ -129,15 +129,14 @@ func (r *jobRun) deleteFloatingIP(ctx context.Context, id string) error {
 	return nil
 }
 
-// floatingIPPrecondition returns the client and the cached floating IP for a compare-and-swap write, which fails if the
+// floatingIPPrecondition returns the cached floating IP for a compare-and-swap write, which fails if the
 // floating IP has changed since Job.Guard checked it. A nil floating IP means that the write has to be unconditional.
 // For example, a floating IP of another project is not in the cache.
-func (r *jobRun) floatingIPPrecondition(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
-	api, conditional := r.Cloud.(cloudapi.ConditionalCloud)
-	if !conditional || r.Guard == nil {
-		return nil, nil, nil
+func (r *jobRun) floatingIPPrecondition(ctx context.Context, id string) (*tree.FloatingIP, error) {
+	if r.Guard == nil {
+		return nil, nil
 	}
 	const anyAge = 24 * time.Hour
 	all, err := r.Inventory.FloatingIPs.Since(ctx, time.Now().Add(-anyAge))
-	return api, lists.Find(all, func(f *tree.FloatingIP) bool { return f.ID == id }), err
+	return lists.Find(all, func(f *tree.FloatingIP) bool { return f.ID == id }), err
 }

@@ -8,12 +8,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/internal/health"
@@ -57,12 +59,17 @@ type Job struct {
 	Bare, AnyAddress bool
 	// NoWait ends the job as soon as Octavia has accepted a write.
 	NoWait bool
+	// Urgent makes the job poll more often while Octavia applies a change, so that the next write starts sooner.
+	Urgent bool
 	// Obsolete, if not nil, reports whether the Service has changed since the plan was computed, which ends the job.
 	Obsolete func() bool
 	// Preempted is an optional callback that reports whether a node is waiting to be removed from the pools. The job
 	// then ends early, because that removal is more urgent than adding members. Only one-by-one member updates on an
 	// ovn load balancer call it, before each member that they add or update.
 	Preempted func() bool
+	// RefreshMembers, if not nil, is called before the first API call of a SetMembers step. The step that it returns
+	// is applied and reported in the Result instead.
+	RefreshMembers func(context.Context, plan.SetMembers) plan.SetMembers
 	// Guard, if not nil, wraps the API call of each step, and invokes call only if the step is still valid. It is
 	// called concurrently when the security groups of several ports are updated.
 	Guard func(ctx context.Context, s step.Step, call func() error) error
@@ -72,6 +79,9 @@ type Job struct {
 // plan.
 type Result struct {
 	Done []step.Step
+	// Unfinished lists the steps that have drained obsolete members, but not deleted all of them. The caller
+	// should plan them again after it has given other changes a turn.
+	Unfinished []step.Step
 	// Failed is the step that caused Err, or nil if no step failed.
 	Failed step.Step
 	Err    error
@@ -112,7 +122,7 @@ type jobRun struct {
 	wroteOctavia, addedOrChanged, stopped bool
 	// These fields identify the resources that the job has created, so that later steps can refer to them.
 	createdPoolIDs      map[tree.Key]string
-	group               *tree.SecurityGroup
+	group               *neutron.SecurityGroup
 	createdFloatingIPID string
 	// wroteRules is true if the job has tried to change security group rules since it last refreshed the cached group.
 	wroteRules bool
@@ -123,6 +133,7 @@ type Progress struct{ run *jobRun }
 
 // Begin prepares a job for Advance. It makes no API call.
 func (a *Applier) Begin(job Job) Progress {
+	job.Steps = slices.Clone(job.Steps) // refreshMembers replaces steps
 	r := &jobRun{
 		Applier: a, Job: job,
 		targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, createdPoolIDs: map[tree.Key]string{},
@@ -159,6 +170,7 @@ func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 		case len(r.parallelPortSteps()) > 1:
 			r.applyPortSteps(ctx, r.parallelPortSteps())
 		default:
+			s = r.refreshMembers(ctx)
 			r.recordStepResult(ctx, s, r.applyWithGuard(ctx, s, octavia))
 		}
 	}
@@ -180,7 +192,11 @@ func (p Progress) Await(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	began := time.Now()
-	status, err := r.Inventory.Await(ctx, r.targetBalancerID, r.lastOperation)
+	work := r.lastOperation
+	if r.Urgent && work == inventory.Change {
+		work = inventory.UrgentChange
+	}
+	status, err := r.Inventory.Await(ctx, r.targetBalancerID, work)
 	r.result.Waited = time.Since(began)
 	if r.wroteBalancerFields {
 		r.Inventory.Invalidate()
@@ -202,6 +218,15 @@ func (p Progress) Await(ctx context.Context) {
 	if status == tree.Active && r.createdOVNBalancerWithListeners() {
 		r.Inventory.AwaitParts(ctx, r.balancer, time.Now())
 	}
+}
+
+// refreshMembers returns the next step, after it has applied Job.RefreshMembers to a member update that has not begun.
+func (r *jobRun) refreshMembers(ctx context.Context) step.Step {
+	next := &r.Steps[len(r.result.Done)]
+	if s, ok := (*next).(plan.SetMembers); ok && r.memberChange == nil && r.RefreshMembers != nil {
+		*next = r.RefreshMembers(ctx, s)
+	}
+	return *next
 }
 
 // createdOVNBalancerWithListeners reports whether the last write created an ovn load balancer together with listeners.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/apply"
@@ -219,17 +220,6 @@ func TestRun_Create(t *testing.T) {
 }
 
 func TestRun_Repair(t *testing.T) {
-	for flavor, replaced := range map[string]bool{"": true, "99999999-9999-4999-8999-999999999999": false} {
-		withFixture(t, "recreate "+flavor, func(t *testing.T, w *fixture) {
-			create := w.create()
-			create.Desired.VIP.Address, create.Desired.FlavorID, w.actual.Balancer.Operating = w.actual.Balancer.VIP.Address, flavor, tree.Online
-			w.cloud.SetLoadBalancerStatus(w.lb, "ERROR")
-			result := w.run(plan.DeleteLoadBalancer{ID: w.lb, Cascade: true, For: &create}, create)
-			if all := w.cloud.LoadBalancers(); (result.Err == nil) != replaced || len(all) != 1 || (all[0].ID != w.lb) != replaced {
-				t.Errorf("got %v and %+v", result.Err, all)
-			}
-		})
-	}
 	withFixture(t, "failover", func(t *testing.T, w *fixture) {
 		if err := w.run(plan.FailoverLoadBalancer{ID: w.lb}).Err; !errors.Is(err, apply.ErrFailoverDenied) {
 			t.Errorf("as a member: got %v", err)
@@ -295,23 +285,23 @@ func TestRun_FloatingIPs(t *testing.T) {
 func TestRun_Groups(t *testing.T) {
 	withFixture(t, "two Services on one port", func(t *testing.T, w *fixture) {
 		port, began := w.cloud.Port(w.cloud.Boot("node").PortIDs[0]), time.Now()
-		known := func(name string) *tree.SecurityGroup {
+		known := func(name string) *neutron.SecurityGroup {
 			all, _ := w.Inventory.Groups.Since(t.Context(), began)
-			if at := slices.IndexFunc(all, func(g *tree.SecurityGroup) bool { return g.Name == name }); at >= 0 {
+			if at := slices.IndexFunc(all, func(g *neutron.SecurityGroup) bool { return g.Name == name }); at >= 0 {
 				return all[at]
 			}
 			return nil
 		}
 		known("")
-		rule := tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080}
+		rule := neutron.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080}
 		observed := plan.SetPortGroups{PortID: port.ID, Revision: port.Revision, GroupIDs: port.SecurityGroups}
 		join, leave := observed, observed
 		join.Add = &plan.GroupRef{}
 		for _, name := range []string{"web", "api"} {
-			w.must(plan.CreateSecurityGroup{Name: name}, plan.CreateRules{Rules: []tree.RuleMatch{rule}}, join)
+			w.must(plan.CreateSecurityGroup{Name: name}, plan.CreateRules{Rules: []neutron.RuleMatch{rule}}, join)
 		}
 		web := known("web")
-		if !slices.ContainsFunc(web.Rules, func(r tree.Rule) bool { return r.RuleMatch == rule }) {
+		if !slices.ContainsFunc(web.Rules, func(r neutron.GroupRule) bool { return r.RuleMatch == rule }) {
 			t.Errorf("the inventory has the rules %v", web.Rules)
 		}
 		leave.Remove = []string{web.ID}
@@ -410,6 +400,24 @@ func TestRun_KeepsResources(t *testing.T) {
 		err := w.run(plan.CreateSecurityGroup{Name: "web"}, first, second, removal).Err
 		if got := w.cloud.Port(removal.PortID).SecurityGroups; err == nil || len(got) == 0 {
 			t.Errorf("got %v and the groups %v, want an error and no removal", err, got)
+		}
+	})
+}
+
+func TestRun_RefreshesMembersOncePerStep(t *testing.T) {
+	withFixture(t, "serial", func(t *testing.T, w *fixture) {
+		w.Serial = true
+		calls := 0
+		result := w.Run(t.Context(), apply.Job{
+			Actual: &w.actual, Steps: steps{plan.SetMembers{Pool: w.pool, Members: members(3, 4, 5)}},
+			RefreshMembers: func(_ context.Context, s plan.SetMembers) plan.SetMembers {
+				calls++
+				s.Members = members(3, 4)
+				return s
+			},
+		})
+		if got := w.memberPorts(); calls != 1 || !slices.Equal(got, []int{3, 4}) || len(result.Done[0].(plan.SetMembers).Members) != 2 {
+			t.Errorf("got the members %v after %d refreshes and %v, want 3 and 4 after one", got, calls, result.Done)
 		}
 	})
 }

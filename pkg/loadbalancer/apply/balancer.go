@@ -12,6 +12,7 @@ import (
 	netutils "k8s.io/utils/net"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
@@ -38,9 +39,6 @@ func (r *jobRun) applyOctaviaStep(ctx context.Context, s step.Step, pool string)
 		r.wroteBalancerFields = err == nil
 		return err
 	case plan.DeleteLoadBalancer:
-		if err := r.checkCanRecreateBalancer(ctx, s); err != nil {
-			return err
-		}
 		return r.recordOperation(inventory.Delete, cloud.IgnoreNotFound(r.Cloud.DeleteLoadBalancer(ctx, s.ID, s.Cascade)))
 	case plan.FailoverLoadBalancer:
 		err := r.Cloud.FailoverLoadBalancer(ctx, s.ID)
@@ -100,6 +98,7 @@ func (r *jobRun) poolID(ref *plan.PoolRef) string {
 }
 
 // createBalancer creates the load balancer. If Octavia rejects the request, it retries with simpler requests:
+//   - with fewer members or listeners, if the request was too large;
 //   - without listeners, which the next plan adds one by one;
 //   - with any VIP address instead of the Service's previous address.
 //
@@ -115,6 +114,14 @@ func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) erro
 		desired, _ = desired.WithoutKeptAddresses()
 	}
 	created, err := r.Cloud.CreateLoadBalancer(ctx, desired)
+	tooLarge := errors.Is(err, cloud.ErrTooLarge)
+	for fewer := range smallerListenerLists(desired.Listeners) {
+		if !errors.Is(err, cloud.ErrTooLarge) {
+			break
+		}
+		desired.Listeners = fewer
+		created, err = r.Cloud.CreateLoadBalancer(ctx, desired)
+	}
 	if isContentRejected(err) && len(desired.Listeners) > 0 && !errors.Is(err, cloudapi.ErrAddressTaken) {
 		log.Info("Octavia refused the load balancer; creating it without listeners", "err", err)
 		desired.Listeners = nil
@@ -131,9 +138,8 @@ func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) erro
 	}
 	r.Inventory.Created(created)
 	r.balancer, r.targetBalancerID, r.addedOrChanged = &created, created.ID, true
-	// If the listeners were left out, the remaining steps might refer to pools that do not exist, so a new plan is
-	// needed.
-	r.stopped = populated && len(desired.Listeners) == 0
+	// If anything was left out, a new plan has to add it before the remaining steps can run.
+	r.stopped = tooLarge || populated && len(desired.Listeners) == 0
 	for i := range created.Listeners {
 		if l := &created.Listeners[i]; l.Pool != nil {
 			r.createdPoolIDs[l.Key()] = l.Pool.ID
@@ -169,33 +175,9 @@ func (r *jobRun) withoutSLAACAddresses(ctx context.Context, b tree.Balancer) tre
 		return b
 	}
 	b, _ = b.WithoutKeptAddressesIn(func(id string) bool {
-		return slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == id && s.Automatic })
+		return slices.ContainsFunc(subnets, func(s neutron.Subnet) bool { return s.ID == id && s.Automatic })
 	})
 	return b
-}
-
-// checkCanRecreateBalancer guards against deleting a load balancer that still serves traffic and then failing to recreate
-// it. It sends the create request while the old load balancer still has the address. Octavia checks the address last, so
-// an address conflict shows that the rest of the request is valid.
-func (r *jobRun) checkCanRecreateBalancer(ctx context.Context, s plan.DeleteLoadBalancer) error {
-	if s.For == nil || !r.balancer.Serves() {
-		return nil
-	}
-	replacement := r.withoutSLAACAddresses(ctx, s.For.Desired)
-	if replacement.VIP.PortID != "" || replacement.VIP.Address == "" || replacement.VIP.Address != r.balancer.VIP.Address {
-		return nil
-	}
-	replacement.Listeners = nil
-	created, err := r.Cloud.CreateLoadBalancer(ctx, replacement)
-	switch {
-	case err == nil:
-		return fmt.Errorf("load balancer %s was created while %s still exists: %w", created.ID, s.ID, ErrOutdated)
-	case errors.Is(err, cloudapi.ErrAddressTaken), errors.Is(err, cloud.ErrQuota):
-		// The address conflict or quota error is expected, and goes away when the old load balancer is deleted.
-		return nil
-	default:
-		return fmt.Errorf("the load balancer is kept because it may still forward traffic and a replacement cannot be created: %w", err)
-	}
 }
 
 func (r *jobRun) createListener(ctx context.Context, s plan.CreateListener) error {

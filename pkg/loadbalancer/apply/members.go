@@ -43,7 +43,7 @@ func (r *jobRun) setMembers(ctx context.Context, pool string, s *plan.SetMembers
 // beginMemberChange selects how to update the members of a pool. It returns a nil memberChange on an error, or if it
 // has already completed the update with a single API call.
 func (r *jobRun) beginMemberChange(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
-	if r.ovnMembers.isSmallChange(s) {
+	if r.ovnMembers.isSmallChange(s) || r.ovnMembers.canRemoveFirst(s) {
 		return newOVNMemberChange(memberChangeBase{run: r, pool: pool, step: s}), nil
 	}
 	return r.beginFullMemberChange(ctx, pool, s)
@@ -96,7 +96,12 @@ func (c *memberChangeBase) rejectionError() error {
 	if c.rejection == nil || len(c.accepted) == 0 {
 		return c.rejection
 	}
-	return &PartialError{Key: c.step.Pool.Key, Accepted: len(c.accepted), Wanted: len(c.step.Members), Cause: c.rejection}
+	partial := &PartialError{Key: c.step.Pool.Key, Accepted: len(c.accepted), Wanted: len(c.step.Members), Cause: c.rejection}
+	if errors.Is(c.rejection, cloud.ErrInvalid) {
+		refused := slices.DeleteFunc(slices.Clone(c.step.Members), matchesAnyMember(c.accepted))
+		partial.Invalid = lists.Map(refused, func(m tree.Member) string { return m.Address })
+	}
+	return partial
 }
 
 // PartialError means that Octavia accepted only some members of a pool. It wraps plan.ErrPartial.
@@ -104,6 +109,8 @@ type PartialError struct {
 	Key              tree.Key
 	Accepted, Wanted int
 	Cause            error
+	// Invalid has the addresses of the other members, if Octavia has rejected them for their own values and not for a quota.
+	Invalid []string
 }
 
 func (e *PartialError) Error() string {

@@ -29,18 +29,32 @@ func newOVNMembersByPool(b *tree.Balancer) ovnMembersByPool {
 	return pools
 }
 
-// isSmallChange reports whether the pool should be updated with individual calls instead of a batch update. That
-// requires both of the following:
-//   - So few members change that individual calls are faster.
-//   - All members that stay are ACTIVE. Any other might be missing in OVN, and only a batch update restores it there.
-func (p ovnMembersByPool) isSmallChange(s *plan.SetMembers) bool {
-	current := p[s.Pool.ID]
-	staying := lists.Filter(current, matchesAnyMember(s.Members))
-	if len(staying) == 0 || slices.ContainsFunc(staying, func(m tree.Member) bool { return m.Provisioning != tree.Active }) {
-		return false
+// stayingIfActive returns the members that stay in the pool, or nil unless all of them are ACTIVE. Any other might be
+// missing in OVN, and only a batch update restores it there.
+func (p ovnMembersByPool) stayingIfActive(s *plan.SetMembers) []tree.Member {
+	staying := lists.Filter(p[s.Pool.ID], matchesAnyMember(s.Members))
+	if slices.ContainsFunc(staying, func(m tree.Member) bool { return m.Provisioning != tree.Active }) {
+		return nil
 	}
-	added, removed := len(s.Members)-len(staying), len(current)-len(staying)
-	return added+removed+len(s.Changed) <= len(staying)-len(s.Changed)
+	return staying
+}
+
+// isSmallChange reports whether so few members change that individual calls are faster than a batch update. A call
+// takes about twice as long as one member of a batch.
+func (p ovnMembersByPool) isSmallChange(s *plan.SetMembers) bool {
+	staying := len(p.stayingIfActive(s))
+	added, removed := len(s.Members)-staying, len(p[s.Pool.ID])-staying
+	return staying > 0 && added+removed+len(s.Changed) <= staying-len(s.Changed)
+}
+
+// canRemoveFirst reports whether the obsolete members should be removed by individual calls before any member is added.
+// A member that stays must be able to serve meanwhile, and the calls must remove them sooner than a batch update would.
+func (p ovnMembersByPool) canRemoveFirst(s *plan.SetMembers) bool {
+	staying := p.stayingIfActive(s)
+	anyServes := slices.ContainsFunc(staying, func(m tree.Member) bool { return !m.Disabled && m.Operating != tree.Unhealthy })
+	removed := len(p[s.Pool.ID]) - len(staying)
+	isFaster := removed > 0 && removed <= len(s.Members)
+	return !s.AddFirst && anyServes && isFaster
 }
 
 func (p ovnMembersByPool) obsoleteMemberIDs(s *plan.SetMembers) []string {
@@ -54,7 +68,8 @@ type memberRef struct{ pool, id string }
 // deleted node is a member of a pool, so removals come first. Before it adds any member, it removes the obsolete
 // members of its own pool and of the pools in the SetMembers steps that directly follow.
 //
-// The exception is a step with AddFirst, whose obsolete members are removed after its new ones are added.
+// If canRemoveFirst is false for a step, its obsolete members are removed after its new ones are added. If many members
+// are left to add after the removals, a batch update adds them.
 type ovnMemberChange struct {
 	memberChangeBase
 	removals []memberRef
@@ -67,11 +82,11 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 	seen := map[string]bool{}
 	for _, next := range r.Steps[len(r.result.Done):] {
 		s, ok := next.(plan.SetMembers)
-		if !ok || seen[s.Pool.ID] || !r.ovnMembers.isSmallChange(&s) {
+		if !ok || seen[s.Pool.ID] {
 			break
 		}
 		seen[s.Pool.ID] = true
-		if s.AddFirst {
+		if !r.ovnMembers.canRemoveFirst(&s) {
 			continue
 		}
 		for _, id := range r.ovnMembers.obsoleteMemberIDs(&s) {
@@ -82,6 +97,9 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 }
 
 func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
+	if len(c.removals) == 0 && c.remaining == nil && !c.run.ovnMembers.isSmallChange(c.step) {
+		return c.continueWithBatch(ctx)
+	}
 	done, err = c.writeNextMember(ctx)
 	denied := errors.Is(err, cloud.ErrDenied)
 	// If the cloud denies or rejects calls for single members, fall back to a batch update. Do not fall back after a
@@ -90,14 +108,21 @@ func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
 	if !batchMayWork {
 		return done, err
 	}
-	r, cause := c.run, err
-	r.memberChange, err = r.beginFullMemberChange(ctx, c.pool, c.step)
+	cause := err
+	done, err = c.continueWithBatch(ctx)
 	if denied && err == nil {
-		r.logMemberWriteDeniedOnce.Do(func() {
+		c.run.logMemberWriteDeniedOnce.Do(func() {
 			klog.FromContext(ctx).Error(cause, "Not allowed to write single members, so each change of a node rewrites all members, "+
 				"which is slow with the provider ovn; use the access rules in manifests/examples/access-rules.json")
 		})
 	}
+	return done, err
+}
+
+// continueWithBatch writes the rest of the step with a batch update.
+func (c *ovnMemberChange) continueWithBatch(ctx context.Context) (done bool, err error) {
+	r := c.run
+	r.memberChange, err = r.beginFullMemberChange(ctx, c.pool, c.step)
 	return r.memberChange == nil, err
 }
 

@@ -15,10 +15,13 @@ func TestRun_OVNMembers(t *testing.T) {
 		addFirst bool
 		writes   []string
 	}{
-		"one leaves":                       {[]int{1, 2, 3}, false, []string{http.MethodDelete}},
-		"one is replaced":                  {[]int{1, 2, 3, 5}, false, []string{http.MethodDelete, http.MethodPost}},
-		"one is replaced, and added first": {[]int{1, 2, 3, 5}, true, []string{http.MethodPost, http.MethodDelete}},
-		"most are replaced":                {[]int{1, 5, 6, 7}, false, []string{http.MethodPut}},
+		"one leaves":                         {[]int{1, 2, 3}, false, []string{http.MethodDelete}},
+		"one is replaced":                    {[]int{1, 2, 3, 5}, false, []string{http.MethodDelete, http.MethodPost}},
+		"one is replaced, and added first":   {[]int{1, 2, 3, 5}, true, []string{http.MethodPost, http.MethodDelete}},
+		"most are replaced":                  {[]int{1, 5, 6, 7}, false, []string{http.MethodDelete, http.MethodDelete, http.MethodDelete, http.MethodPut}},
+		"most are replaced, and added first": {[]int{1, 5, 6, 7}, true, []string{http.MethodPut}},
+		"most leave":                         {[]int{1}, false, []string{http.MethodPut}},
+		"all are replaced":                   {[]int{5, 6, 7, 8}, false, []string{http.MethodPut}},
 	} {
 		withFixture(t, name, func(t *testing.T, w *fixture) {
 			w.must(plan.SetMembers{Pool: w.pool, Members: members(1, 2, 3, 4)})
@@ -41,6 +44,27 @@ func TestRun_OVNMembers(t *testing.T) {
 			}
 			if slices.Sort(got); !slices.Equal(got, c.members) || !slices.Equal(writes, c.writes) {
 				t.Errorf("got the members %v after %v, want %v after %v", got, writes, c.members, c.writes)
+			}
+		})
+	}
+}
+
+func TestRun_OVNAddsFirstIfNoOtherMemberServes(t *testing.T) {
+	for name, fail := range map[string]func(*tree.Member){
+		"unhealthy": func(m *tree.Member) { m.Operating = tree.Unhealthy },
+		"disabled":  func(m *tree.Member) { m.Disabled = true },
+	} {
+		withFixture(t, name, func(t *testing.T, w *fixture) {
+			w.must(plan.SetMembers{Pool: w.pool, Members: members(1, 2, 3)})
+			w.observe()
+			w.actual.Balancer.Provider = tree.OVN
+			for i := range 2 {
+				fail(&w.actual.Balancer.Listeners[0].Pool.Members[i])
+			}
+			w.cloud.ResetCalls()
+			w.must(plan.SetMembers{Pool: w.pool, Members: members(1, 2, 4)})
+			if got, want := w.acceptedWrites(), []string{http.MethodPost, http.MethodDelete}; !slices.Equal(got, want) {
+				t.Errorf("got the writes %v, want %v", got, want)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"underlay/internal/batch"
 	"underlay/internal/cloud"
@@ -17,6 +18,12 @@ import (
 // maxConcurrentPortWrites limits how many ports are updated at the same time. Port updates are slow in Neutron, so
 // additional calls would only queue up there and delay the calls of the route controller.
 const maxConcurrentPortWrites = 8
+
+// maxRemovalDelay is how long the removal of a member waits for an update of its substitute's port.
+const maxRemovalDelay = 5 * time.Second
+
+// ErrRemovalFirst means that an update of a substitute's port was given up, so that members can be removed first.
+var ErrRemovalFirst = errors.New("Neutron is slow, so members are removed before their substitutes are added") //nolint:staticcheck // starts with a proper noun
 
 // portWriter combines the pending changes of one Neutron port into one write. Such changes often coincide, because
 // every Service has a security group on the port of every node. The zero value is ready to use.
@@ -72,6 +79,11 @@ func (r *jobRun) applyPortSteps(ctx context.Context, steps []step.Step) {
 // request for the same port.
 func (r *jobRun) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
 	r.ports.start.Do(func() { r.ports.batches = batch.NewKeyed(r.commitPortBatch, batch.Parallel(maxConcurrentPortWrites)) })
+	if s.BeforeJoining && plan.DelaysRemoval(r.Steps) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, maxRemovalDelay, ErrRemovalFirst)
+		defer cancel()
+	}
 	change := portChange{SetPortGroups: s, canceled: ctx.Done()}
 	if s.Add != nil {
 		change.addedGroupID = r.groupID(*s.Add)

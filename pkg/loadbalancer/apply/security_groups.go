@@ -9,9 +9,9 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) error {
@@ -48,7 +48,7 @@ func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityG
 	if err != nil {
 		return err
 	}
-	kindMatters := slices.ContainsFunc(r.Actual.Ports, func(p tree.Port) bool { return len(p.SecurityGroupIDs) > 0 })
+	kindMatters := slices.ContainsFunc(r.Actual.Ports, func(p neutron.Port) bool { return len(p.SecurityGroupIDs) > 0 })
 	if created.Stateless != s.Stateless && kindMatters {
 		unusable := fmt.Errorf("the cloud ignores stateful=%t, and the nodes' ports require that kind of group: %w", !s.Stateless, cloud.ErrUnsupported)
 		return cloud.Join(unusable, r.Cloud.DeleteSecurityGroup(ctx, created.ID))
@@ -91,7 +91,7 @@ func (r *jobRun) refreshCachedSecurityGroup(ctx context.Context) {
 	if r.group != nil {
 		// If the read fails, found is empty, and the cache is invalidated instead of updated.
 		found, _ := r.Cloud.SecurityGroups(ctx, r.group.Name)
-		if at := slices.IndexFunc(found, func(g tree.SecurityGroup) bool { return g.ID == r.group.ID }); at >= 0 {
+		if at := slices.IndexFunc(found, func(g neutron.SecurityGroup) bool { return g.ID == r.group.ID }); at >= 0 {
 			r.Inventory.Groups.Put(found[at])
 			return
 		}

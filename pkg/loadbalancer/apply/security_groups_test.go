@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/plan"
-	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -29,7 +29,7 @@ func TestCreateSecurityGroup_DeletesDefaultRulesBeforePortGetsGroup(t *testing.T
 			if err != nil {
 				t.Fatal(err)
 			}
-			rules := lists.Find(groups, func(g *tree.SecurityGroup) bool { return g.Name == "web" }).Rules
+			rules := lists.Find(groups, func(g *neutron.SecurityGroup) bool { return g.Name == "web" }).Rules
 			if len(result.Done) != tc.wantDone || len(rules) != tc.wantRules {
 				t.Errorf("got %d steps done (%v) and the rules %v, want %d steps and %d rules", len(result.Done), result.Err, rules, tc.wantDone, tc.wantRules)
 			}

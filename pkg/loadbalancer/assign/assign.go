@@ -28,6 +28,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
@@ -50,11 +51,11 @@ type Input struct {
 	// Unlisted adds those that might belong to other projects: the caller finds them by querying each port that
 	// DoubtfulPorts returns.
 	FloatingIPs, Unlisted []*tree.FloatingIP
-	Groups                []*tree.SecurityGroup
+	Groups                []*neutron.SecurityGroup
 	// Ports and Subnets are used to check whether pool members are nodes of this cluster. They are required only if
 	// NeedsProof returns true.
-	Ports   []tree.Port
-	Subnets []tree.Subnet
+	Ports   []neutron.Port
+	Subnets []neutron.Subnet
 	// Index caches lookups between calls. If it is nil, each call indexes all lists again.
 	Index *Index
 	// Now is the time of the observation.
@@ -245,7 +246,7 @@ func (a *assigner) assignSecurityGroups() {
 			a.assigned.SecurityGroups = append(a.assigned.SecurityGroups, *g)
 		}
 	}
-	slices.SortFunc(a.assigned.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
+	slices.SortFunc(a.assigned.SecurityGroups, func(x, y neutron.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
 }
 
 // balancersMatchingService returns the load balancers that match the Service by ID, name or tag, sorted by ID.

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/assign"
@@ -218,8 +219,8 @@ func TestOf_Ownership(t *testing.T) {
 	twinsSubnet := func(s *scene) {
 		const server = "44444444-4444-4444-8444-444444444444"
 		s.Nodes[0].Spec.ProviderID = "openstack:///" + server
-		s.Ports = []tree.Port{{ID: "port", DeviceID: server, DeviceOwner: "compute:nova", FixedIPs: []tree.FixedIP{{SubnetID: "ours", Address: nodeAddress}}}}
-		s.Subnets = []tree.Subnet{{ID: "subnet", CIDR: "10.0.0.0/24"}, {ID: "ours", CIDR: "10.0.0.0/24"}}
+		s.Ports = []neutron.Port{{ID: "port", DeviceID: server, DeviceOwner: "compute:nova", FixedIPs: []neutron.FixedIP{{SubnetID: "ours", Address: nodeAddress}}}}
+		s.Subnets = []neutron.Subnet{{ID: "subnet", CIDR: "10.0.0.0/24"}, {ID: "ours", CIDR: "10.0.0.0/24"}}
 	}
 	duplicate := func(s *scene) { s.create(otherID, s.web); delete(s.web.Annotations, spec.LoadBalancerID) }
 	check(t, map[string]row{
@@ -355,7 +356,7 @@ func TestOf_GroupsAndOthers(t *testing.T) {
 	s := newScene()
 	apiNames(s)
 	dbAsks(s)
-	s.Groups = []*tree.SecurityGroup{
+	s.Groups = []*neutron.SecurityGroup{
 		{ID: "named", Name: owner.SecurityGroupName(who(s.web))},
 		{ID: "renamed", Description: blue.SecurityGroupDescription(who(s.web))},
 		{ID: "twin's", Description: twin.SecurityGroupDescription(who(s.web))},

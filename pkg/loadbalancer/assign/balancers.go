@@ -8,10 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/text"
-	"underlay/internal/timestamp"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -258,7 +259,7 @@ func (a *assigner) willRecreateBalancer(c *claimant) bool {
 
 // deletionBeganRecently reports whether b entered PENDING_DELETE less than deletionTimeout ago.
 func (a *assigner) deletionBeganRecently(b *tree.Balancer) bool {
-	return b.Provisioning == tree.PendingDelete && a.Now.Sub(timestamp.Parse(b.UpdatedAt)) < deletionTimeout
+	return b.Provisioning == tree.PendingDelete && a.Now.Sub(cloud.ParseTime(b.UpdatedAt)) < deletionTimeout
 }
 
 // sharingServiceWithPriority returns the other Service on the load balancer that has priority for the address in this
@@ -285,8 +286,8 @@ func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
 	appliedOverStatus := recordsOriginal && publishesOtherAddress
 	samePort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
 	// The annotation load-balancer-address can be a copy even if the Service's own load balancer has that address. That
-	// happens if the original Service released the address and this Service then received it.
-	tookFromOriginal := !a.hasIngressStatus() && (a.claim.FloatingIP == recorded || samePort)
+	// happens if the original Service released or lost the address, and this Service then received it.
+	tookFromOriginal := !a.hasIngressStatus() && (a.claim.FloatingIP == recorded || samePort || a.ownerHadAddress(b, recorded))
 	switch {
 	case a.assigned.Owned && recordsOriginal:
 		return true // An earlier reconcile treated the Service as a copy and gave it its own load balancer.
@@ -297,4 +298,14 @@ func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
 	}
 	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.serviceRef.Name)
 	return sameName || samePort || len(a.reservedPorts(b)) > 0
+}
+
+// ownerHadAddress reports whether the Service that owns b still publishes the address, or has recently lost it.
+func (a *assigner) ownerHadAddress(b *tree.Balancer, address string) bool {
+	original := a.otherServiceByName(b.Name)
+	if original == nil {
+		return false
+	}
+	changes, _ := stored.AddressChangesOf(original.service)
+	return original.claim.Shown == address || slices.ContainsFunc(changes, func(c stored.AddressChange) bool { return c.Old == address })
 }

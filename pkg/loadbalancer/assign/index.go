@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -18,7 +19,7 @@ type Index struct {
 	services       indexedList[v1.Service]
 	balancers      indexedList[tree.Balancer]
 	floatingIPs    indexedList[tree.FloatingIP]
-	groups         indexedList[tree.SecurityGroup]
+	groups         indexedList[neutron.SecurityGroup]
 	parsedServices map[*v1.Service]*claimant
 }
 

@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -69,7 +70,7 @@ func floatingIPKeys(f *tree.FloatingIP) []key {
 	return []key{{byAddress, f.Address}, {byAddress, f.PortID}, keyOfDescription(f.Description)}
 }
 
-func securityGroupKeys(g *tree.SecurityGroup) []key {
+func securityGroupKeys(g *neutron.SecurityGroup) []key {
 	return []key{{byName, g.Name}, keyOfDescription(g.Description)}
 }
 

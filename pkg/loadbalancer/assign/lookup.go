@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -20,7 +21,7 @@ type lookup struct {
 	services    indexedList[v1.Service]
 	balancers   indexedList[tree.Balancer]
 	floatingIPs indexedList[tree.FloatingIP]
-	groups      indexedList[tree.SecurityGroup]
+	groups      indexedList[neutron.SecurityGroup]
 }
 
 // claimant is a Service together with the load balancer, addresses and ports that it uses or requests.

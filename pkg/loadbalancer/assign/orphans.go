@@ -10,6 +10,7 @@ import (
 	"k8s.io/cloud-provider/service/helpers"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -20,7 +21,7 @@ import (
 type Objects struct {
 	Balancers    []tree.Balancer
 	FloatingIPs  []tree.FloatingIP
-	Groups       []tree.SecurityGroup
+	Groups       []neutron.SecurityGroup
 	Certificates []tree.Certificate
 }
 

@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/cloud-provider/service/helpers"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/spec"
@@ -32,7 +33,7 @@ func newOrphanScene(cluster owner.Cluster, web owner.Service) *orphanScene {
 			Tags: []string{cluster.BalancerName(web), cluster.Tag()}, VIP: tree.VIP{PortID: "vip", Address: "10.0.0.9"},
 		}},
 		FloatingIPs:  []tree.FloatingIP{{ID: "ip", Address: "192.0.2.1", PortID: "vip", Description: cluster.FloatingIPDescription(web)}},
-		Groups:       []tree.SecurityGroup{{ID: "group", Name: owner.SecurityGroupName(web), Description: cluster.SecurityGroupDescription(web)}},
+		Groups:       []neutron.SecurityGroup{{ID: "group", Name: owner.SecurityGroupName(web), Description: cluster.SecurityGroupDescription(web)}},
 		Certificates: []tree.Certificate{{Ref: "https://kms/v1/secrets/cert", Name: owner.CertificateName(web), Owner: cluster.Tag(), Secret: "tls"}},
 	}
 	s.lb = &s.Balancers[0]

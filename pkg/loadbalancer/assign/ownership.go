@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -229,7 +230,7 @@ func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
 // nodeOfPod returns the node whose pod CIDRs contain the member's address, or nil.
 func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
 	return lists.Find(a.Nodes, func(node *v1.Node) bool {
-		return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) })
+		return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&neutron.Subnet{CIDR: cidr}).Contains(m.Address) })
 	})
 }
 
@@ -244,7 +245,7 @@ func (a *assigner) membersThatAreNodes(b *tree.Balancer, members []tree.Member) 
 			id = cmp.Or(*m.SubnetID, id)
 		}
 		elsewhere := len(subnetsOf[m.Address]) > 0 && !slices.Contains(subnetsOf[m.Address], id) &&
-			slices.ContainsFunc(a.Subnets, func(s tree.Subnet) bool { return s.ID == id && s.Contains(m.Address) })
+			slices.ContainsFunc(a.Subnets, func(s neutron.Subnet) bool { return s.ID == id && s.Contains(m.Address) })
 		return !ours[m.Address] || elsewhere
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/spec"
@@ -323,7 +324,7 @@ func TestOrphans_OnlyProvenOnes(t *testing.T) {
 	expect(t, nil, func(s *scene) int {
 		return len(assign.Orphans(blue, s.Services, assign.Objects{
 			Balancers: []tree.Balancer{*s.lb}, FloatingIPs: []tree.FloatingIP{*s.ip},
-			Groups:       []tree.SecurityGroup{{Name: "renamed", Description: blue.SecurityGroupDescription(who(s.web))}},
+			Groups:       []neutron.SecurityGroup{{Name: "renamed", Description: blue.SecurityGroupDescription(who(s.web))}},
 			Certificates: []tree.Certificate{{Name: "renamed", Owner: blue.Tag()}},
 		}))
 	}, expectations[int]{
@@ -347,8 +348,8 @@ func lbEmptied(s *scene) { s.lb.Tags, s.lb.Listeners = s.lb.Tags[:1], nil }
 func TestOrphans_SameServiceNameInAnotherCluster(t *testing.T) {
 	s := newScene()
 	ofTwin(s)
-	group := tree.SecurityGroup{Name: owner.SecurityGroupName(who(s.web)), Description: blue.SecurityGroupDescription(who(s.web))}
-	got := assign.Orphans(blue, nil, assign.Objects{Balancers: []tree.Balancer{*s.lb}, Groups: []tree.SecurityGroup{group}})
+	group := neutron.SecurityGroup{Name: owner.SecurityGroupName(who(s.web)), Description: blue.SecurityGroupDescription(who(s.web))}
+	got := assign.Orphans(blue, nil, assign.Objects{Balancers: []tree.Balancer{*s.lb}, Groups: []neutron.SecurityGroup{group}})
 	if len(got) != 1 || got[0].Kind != assign.OrphanGroup {
 		t.Errorf("got %v, want only the security group", got)
 	}

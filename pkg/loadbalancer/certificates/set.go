@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/retry"
@@ -44,7 +45,9 @@ type Set struct {
 	stored []tree.Certificate
 	listed bool
 	// listing is the request that was still running when its caller's deadline passed, or nil.
-	listing *listing
+	listing *request
+	// deletions holds such requests for deletions, keyed by the certificate's reference.
+	deletions map[string]*request
 	// pending holds the certificates that await upload to Barbican, keyed by their placeholder reference.
 	pending map[string]pendingCertificate
 	// otherNamespaceOwners maps a certificate reference to the Service in another namespace that owns the certificate.
@@ -138,8 +141,8 @@ func (s *Set) currentRef(ctx context.Context, cluster owner.Cluster, name string
 	if err != nil {
 		return "", err
 	}
-	if i := slices.IndexFunc(s.stored, func(c tree.Certificate) bool { return c.Digest == content.Digest }); i >= 0 {
-		return s.stored[i].Ref, nil
+	if same := lists.First(s.usable(), func(c tree.Certificate) bool { return c.Digest == content.Digest }); same != nil {
+		return same.Ref, nil
 	}
 	next := tree.Certificate{
 		Name: owner.CertificateName(s.Service), Owner: cluster.Tag(), Secret: tree.SecretLabel(name), Digest: content.Digest, Issued: content.Issued, Expires: content.Expires,
@@ -156,7 +159,7 @@ func (s *Set) currentRef(ctx context.Context, cluster owner.Cluster, name string
 func (s *Set) lastGoodRef(secret string, served []tree.Certificate) string {
 	var best tree.Certificate
 	bestRank := 0
-	for _, c := range s.stored {
+	for _, c := range s.usable() {
 		rank := 0
 		if slices.Contains(served, c) {
 			rank++
@@ -230,7 +233,8 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 // ErrNotDeletable means that Barbican does not allow deleting a certificate, so a retry would not help.
 var ErrNotDeletable = errors.New("it is left in Barbican")
 
-// deleteTimeout limits the wait for a deletion, during which the Service's load balancer is not repaired.
+// deleteTimeout limits the wait for a deletion, during which the Service's load balancer is not repaired. The
+// deletion itself continues, and the next call of Delete gets its result.
 const deleteTimeout = 15 * time.Second
 
 // Delete deletes a certificate from Barbican. If Barbican does not permit that, Delete still removes the certificate from
@@ -238,12 +242,13 @@ const deleteTimeout = 15 * time.Second
 func (s *Set) Delete(ctx context.Context, ref string) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
-	err := cloud.IgnoreNotFound(s.Barbican.DeleteCertificate(ctx, ref))
+	isRetry := s.deletions[ref] != nil
+	err := s.deleteFromBarbican(ctx, ref)
 	switch {
 	case cloud.Forbidden(err), errors.Is(err, cloud.ErrInvalid), errors.Is(err, cloud.ErrUnsupported):
 		err = fmt.Errorf("%w; %w", err, ErrNotDeletable)
 	case err != nil:
-		if ctx.Err() != nil {
+		if isRetry && s.deletions[ref] == nil {
 			s.Forget() // a slow Barbican may have deleted it
 		}
 		return err

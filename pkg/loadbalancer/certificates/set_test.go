@@ -146,6 +146,26 @@ func TestSet_Delete(t *testing.T) {
 	}
 }
 
+// The Secret gets its previous certificate back while Barbican is still deleting that.
+func TestSet_DoesNotChooseCertificateThatIsBeingDeleted(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.cloud.SetLatency(simulator.LatencyProfile{Calls: map[string]time.Duration{"DELETE /v1/secrets/*": 20 * time.Second}})
+		if err := s.Delete(t.Context(), s.first); err == nil {
+			t.Fatal("the deletion has ended before Barbican answered")
+		}
+		if got := s.choose().Ref; got == s.first {
+			t.Error("chose the certificate that is being deleted")
+		}
+		s.secret = nil
+		if got := s.choose().Ref; got != "" {
+			t.Errorf("fell back to %s, which is being deleted", got)
+		}
+		if err := s.Delete(t.Context(), s.first); err != nil || s.stored(blue) != 0 || s.cloud.Count("DELETE /v1/secrets/*") != 1 {
+			t.Errorf("got %v, %d certificates and %d requests, want one request that succeeds", err, s.stored(blue), s.cloud.Count("DELETE /v1/secrets/*"))
+		}
+	})
+}
+
 func TestSet_CheckForeign(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		listeners := []tree.Listener{{Settings: tree.ListenerSettings{SNIContainerRefs: []string{s.first}}}}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -43,6 +44,8 @@ type Cloud interface {
 	// StatusMembers returns the members in the load balancer's status tree, by pool ID. Only the address, port, name
 	// and statuses of each member are set; the optional fields are nil.
 	StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error)
+	// Statistics returns the traffic counters of a load balancer.
+	Statistics(ctx context.Context, balancerID string) (tree.Statistics, error)
 
 	// CreateLoadBalancer creates a load balancer with all its child resources in one call. The result has the IDs that
 	// Octavia returns, and the VIP's port and address.
@@ -66,6 +69,8 @@ type Cloud interface {
 	DeletePool(ctx context.Context, id string) error
 	// SetMembers replaces all members of the pool. Existing members are matched by address and port.
 	SetMembers(ctx context.Context, poolID string, members []tree.Member) error
+	// AddMembers creates or updates several members, and leaves the pool's other members. It requires Octavia 2.11.
+	AddMembers(ctx context.Context, poolID string, members []tree.Member) error
 	// CreateMember, UpdateMember and DeleteMember are for providers without batch updates. UpdateMember writes the fields
 	// that are not nil.
 	CreateMember(ctx context.Context, poolID string, member tree.Member) error
@@ -84,48 +89,42 @@ type Cloud interface {
 	// unchanged. The argument "to" is the VIP to attach the floating IP to; a VIP without a PortID detaches it.
 	UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error)
 	DeleteFloatingIP(ctx context.Context, id string) error
+	// UpdateUnchangedFloatingIP and DeleteUnchangedFloatingIP write only if the floating IP has not changed since it was
+	// observed, and otherwise return cloud.ErrBusy. They might make extra calls to read the floating IP's revision.
+	UpdateUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP, to *tree.VIP, description *string) (tree.FloatingIP, error)
+	DeleteUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP) error
 	// ExternalNetworks lists router:external networks; cached for ten minutes.
-	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
+	ExternalNetworks(ctx context.Context) ([]neutron.Network, error)
 	// UsableNetworks lists the IDs of the networks that the project can use: its own, those shared with it, and
 	// external ones. That excludes the other projects' networks that a role such as admin can see. The result is cached
 	// for ten minutes.
 	UsableNetworks(ctx context.Context) ([]string, error)
 	// Subnets lists all subnets that the project sees; cached for ten minutes.
-	Subnets(ctx context.Context) ([]tree.Subnet, error)
+	Subnets(ctx context.Context) ([]neutron.Subnet, error)
 	// Gateways returns the external networks of the routers on a subnet. It makes one call to list the router ports, and
 	// one call for each router.
 	Gateways(ctx context.Context, subnetID string) (tree.Gateways, error)
 
 	// SecurityGroups lists the security groups with this name, including their rules. An empty name matches all groups of
 	// the project.
-	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
+	SecurityGroups(ctx context.Context, name string) ([]neutron.SecurityGroup, error)
+	// LacksSecurityGroups reports whether the last call of SecurityGroups found that Neutron has no API for security
+	// groups. It makes no API call.
+	LacksSecurityGroups() bool
 	// CreateSecurityGroup returns the new group with the default rules that Neutron has added to it.
-	CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error)
+	CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (neutron.SecurityGroup, error)
 	DeleteSecurityGroup(ctx context.Context, id string) error
 	// CreateRules creates all rules atomically in one call.
-	CreateRules(ctx context.Context, groupID, description string, rules []tree.RuleMatch) error
+	CreateRules(ctx context.Context, groupID, description string, rules []neutron.RuleMatch) error
 	DeleteRule(ctx context.Context, id string) error
 	// Ports lists the project's ports from a shared cache that is at most maxAge old. A maxAge of 0 forces a fresh read.
 	// The caller must not modify the result.
-	Ports(ctx context.Context, maxAge time.Duration) ([]tree.Port, error)
+	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
 	// SetPortGroups replaces the port's security groups and updates the port cache. It returns cloud.ErrBusy if the port
 	// no longer has the given revision (If-Match).
 	SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error
 	// DescribePort writes a port's description.
 	DescribePort(ctx context.Context, portID, description string) error
-}
-
-// ConditionalCloud is a Cloud that can update or delete a floating IP on the condition that it has not changed since it
-// was observed. If it has changed, the methods return cloud.ErrBusy. They might make extra calls to read the floating
-// IP's revision.
-type ConditionalCloud interface {
-	UpdateUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP, to *tree.VIP, description *string) (tree.FloatingIP, error)
-	DeleteUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP) error
-}
-
-// StatisticsCloud is a Cloud that can read the statistics of a load balancer.
-type StatisticsCloud interface {
-	Statistics(ctx context.Context, balancerID string) (tree.Statistics, error)
 }
 
 // BalancerQuery selects load balancers; empty fields match all.

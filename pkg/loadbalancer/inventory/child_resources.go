@@ -23,6 +23,9 @@ import (
 // value, so a read between them would look current although it misses the second write. After the cache sees a new
 // updated_at, it therefore waits this long before it reads listeners and pools. Any later write then changes
 // updated_at, regardless of clock skew.
+//
+// A single new load balancer is read without this wait, because its Service has no address until then. That read is
+// provisional: it is used for the time Recent, and then repeated.
 const timestampResolution = time.Second
 
 // minPageSize is the smallest page size to expect if Octavia paginates its lists.
@@ -41,6 +44,8 @@ type childResources struct {
 	// later updated_at is not reused: it changed around the time of the read, and a second change within the same
 	// second would not show in its updated_at.
 	balancerUpdatedAt string
+	// provisional is true if the read began too early to be sure that it includes every write with that updated_at.
+	provisional bool
 }
 
 // recordUpdatedAt stores b's updated_at, and invalidates the cached child resources if the value has changed. It
@@ -52,6 +57,7 @@ func (i *Inventory) recordUpdatedAt(b *tree.Balancer, began time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	e := i.entry(b.ID)
+	e.creating = e.creating && b.Provisioning == tree.PendingCreate
 	setBack := b.UpdatedAt < e.updatedAt && began.After(e.validFrom.Add(-timestampResolution))
 	if e.validFrom.IsZero() || b.UpdatedAt > e.updatedAt || setBack {
 		e.updatedAt = b.UpdatedAt
@@ -83,9 +89,25 @@ func (i *Inventory) Created(b tree.Balancer) {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	e := i.entry(b.ID)
+	e.creating, e.unread = b.Provisioning == tree.PendingCreate, true
 	if tree.IsAmphora(b.Provider) {
-		i.entry(b.ID).initialMembers = members
+		e.initialMembers = members
 	}
+}
+
+// isOnlyNewBalancer reports whether this is the only load balancer that this process has created and not read yet. Such
+// a load balancer is worth a few more calls to serve its Service sooner. The caller must hold i.mu.
+func (i *Inventory) isOnlyNewBalancer(id string) bool {
+	if !i.entry(id).unread {
+		return false
+	}
+	for other, e := range i.entries {
+		if e.unread && other != id {
+			return false
+		}
+	}
+	return true
 }
 
 // initialMembersIfUnchanged returns the members with which a pool was created, or nil if the pool has changed since.
@@ -124,14 +146,18 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 	if e.validWhilePending && !b.Provisioning.Pending() {
 		e.invalidateChildren()
 	}
+	if e.valid && e.children.provisional && time.Now().After(e.confirmAt) {
+		e.valid = false
+	}
 	before := *e
+	provisional := b.Provisioning == tree.Active && time.Now().Before(e.validFrom) && i.isOnlyNewBalancer(b.ID)
 	i.mu.Unlock()
 	if before.valid || before.validWhilePending {
 		populated.Listeners, populated.Pools = before.children.linkListenersToPools()
 		return &populated, nil
 	}
 
-	children, err := i.readChildren(ctx, b.ID, &before)
+	children, err := i.readChildren(ctx, b.ID, &before, provisional)
 	if err != nil {
 		return nil, fmt.Errorf("read load balancer %s: %w", b.ID, err)
 	}
@@ -146,12 +172,17 @@ func (i *Inventory) cacheChildren(populated *tree.Balancer, children *childResou
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	e := i.entry(populated.ID)
+	e.unread = e.unread && populated.Provisioning.Pending()
 	if !e.validFrom.Equal(validFrom) {
 		return
 	}
 	e.children = children
-	e.changedPools = nil
-	e.initialMembers = nil
+	if children.provisional {
+		e.confirmAt = time.Now().Add(Recent)
+	} else {
+		e.changedPools = nil
+		e.initialMembers = nil
+	}
 	switch {
 	case populated.Provisioning.Pending():
 		e.validWhilePending = true
@@ -176,13 +207,14 @@ func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
 	return all
 }
 
-// readChildren waits until e.validFrom, and reads the listeners, pools, members and health monitors of a load balancer.
-func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) (*childResources, error) {
+// readChildren reads the listeners, pools, members and health monitors of a load balancer. Unless the read is
+// provisional, it first waits until e.validFrom.
+func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry, provisional bool) (*childResources, error) {
 	priority, _ := cloud.PriorityOf(ctx)
 	i.adjustReaderCount(priority, 1)
 	defer i.adjustReaderCount(priority, -1)
 	since := e.validFrom
-	if i.Once {
+	if i.Once || provisional {
 		since = since.Add(-timestampResolution)
 	}
 	if err := poll.Sleep(ctx, time.Until(since)); err != nil {
@@ -201,7 +233,7 @@ func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) 
 		return nil, err
 	}
 	written := sets.New(e.changedPools...)
-	children := &childResources{listeners: listeners, pools: make(map[string]*tree.Pool, len(pools)), balancerUpdatedAt: e.updatedAt}
+	children := &childResources{listeners: listeners, pools: make(map[string]*tree.Pool, len(pools)), balancerUpdatedAt: e.updatedAt, provisional: provisional}
 	for _, pool := range pools {
 		if known := e.children.cachedPoolIfUnchanged(&pool); known != nil && !written.Has(pool.ID) {
 			pool.Members, pool.Monitor = known.Members, known.Monitor
@@ -291,7 +323,7 @@ func (i *Inventory) readPool(ctx context.Context, opts readOptions, pool *tree.P
 
 // cachedPoolIfUnchanged returns the cached version of a pool if its members and health monitor are still current, or nil.
 func (c *childResources) cachedPoolIfUnchanged(pool *tree.Pool) *tree.Pool {
-	if c == nil || c.pools[pool.ID] == nil {
+	if c == nil || c.provisional || c.pools[pool.ID] == nil {
 		return nil
 	}
 	known := c.pools[pool.ID]

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -91,7 +92,7 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 		facts.UsableNetworks = i.neutron.usableNetworks.getPromptly(ctx, i.cloud.UsableNetworks)
 	}
 	if checks.Ports {
-		read := func(ctx context.Context) ([]tree.Port, error) {
+		read := func(ctx context.Context) ([]neutron.Port, error) {
 			return i.listPortsCoveringNodes(ctx, maxAge, nodes, "")
 		}
 		if ports, current := i.neutron.ports.read(ctx, read); current {
@@ -107,26 +108,23 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 			facts.Filters = i.neutron.securityGroupFiltersFor(facts.Ports, groups)
 		}
 	}
-	facts.NoSecurityGroups = i.securityGroupsUnsupported()
+	facts.NoSecurityGroups = i.cloud.LacksSecurityGroups()
 }
 
 // listPortsCoveringNodes lists the project's ports, so that callers can find each node's subnet. A port's subnet never
 // changes, so a list up to maxAge old is used, unless it lacks a node's port or userPortID. userPortID is the VIP port
 // that the Service specifies, or "".
 //
-// A node's port without a device ID counts as missing, because the cached list might date from before the port was
-// attached to its server or trunk.
-func (i *Inventory) listPortsCoveringNodes(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]tree.Port, error) {
+// A port that does not belong to the node's server counts as missing. The cached list might date from before the port was
+// attached to its server or trunk, or have the port of a deleted server with the same address.
+func (i *Inventory) listPortsCoveringNodes(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]neutron.Port, error) {
 	ports, err := i.cloud.Ports(ctx, maxAge)
 	if err != nil {
 		return nil, err
 	}
 	index := i.neutron.portIndexFor(ports)
 	complete := userPortID == "" || index.Port(userPortID) != nil
-	// Check only internal addresses, because an external one may be a floating IP, which is never a port's fixed IP.
-	for address := range spec.NodeAddresses(slices.DeleteFunc(slices.Clone(nodes), spec.Excluded), v1.NodeInternalIP) {
-		complete = complete && slices.ContainsFunc(index.WithAddress(address), func(p *tree.Port) bool { return p.DeviceID != "" })
-	}
+	complete = complete && spec.HasPortsOfNodes(index, nodes)
 	if !complete {
 		return i.cloud.Ports(ctx, Recent)
 	}
@@ -134,7 +132,7 @@ func (i *Inventory) listPortsCoveringNodes(ctx context.Context, maxAge time.Dura
 }
 
 // Ports returns the ports that have one of these IDs or one of these security groups, from a list at most maxAge old.
-func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []string, groups []tree.SecurityGroup) ([]tree.Port, error) {
+func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []string, groups []neutron.SecurityGroup) ([]neutron.Port, error) {
 	if len(ids)+len(groups) == 0 {
 		return nil, nil
 	}
@@ -147,7 +145,7 @@ func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []strin
 	for _, g := range groups {
 		found.Insert(index.WithGroup(g.ID)...)
 	}
-	return lists.Values(slices.SortedFunc(maps.Keys(found), func(a, b *tree.Port) int { return strings.Compare(a.ID, b.ID) })), nil
+	return lists.Values(slices.SortedFunc(maps.Keys(found), func(a, b *neutron.Port) int { return strings.Compare(a.ID, b.ID) })), nil
 }
 
 // CreateTimeout is the longest time that Octavia is expected to work on a request to create a load balancer.
@@ -177,7 +175,7 @@ func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.
 				return nil
 			}
 		}
-		if !slices.ContainsFunc(ports, func(p tree.Port) bool { return !known[balancerIDOfVIPPort(&p)] }) {
+		if !slices.ContainsFunc(ports, func(p neutron.Port) bool { return !known[balancerIDOfVIPPort(&p)] }) {
 			return nil
 		}
 		if err := poll.Sleep(ctx, Recent); err != nil {
@@ -191,7 +189,7 @@ func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.
 // port. The ports of amphorae and additional VIPs have similar names, but do not indicate a creation in progress.
 // Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip;
 // ovn_octavia_provider/helper.py, create_vip_port.
-func balancerIDOfVIPPort(p *tree.Port) string {
+func balancerIDOfVIPPort(p *neutron.Port) string {
 	if id, ok := strings.CutPrefix(p.Name, "octavia-lb-"); ok && p.DeviceOwner == "Octavia" && !strings.HasPrefix(id, "vrrp-") {
 		return id
 	}

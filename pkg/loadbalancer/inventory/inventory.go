@@ -16,6 +16,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/poll"
 	"underlay/internal/sharedread"
 	"underlay/pkg/loadbalancer/cloudapi"
@@ -37,7 +38,7 @@ var ErrUnreadable = errors.New("it exists, but the credentials in cloud.conf are
 // Inventory is a cache of the cloud resources that load balancers use. It is safe for concurrent use.
 type Inventory struct {
 	FloatingIPs *List[tree.FloatingIP]
-	Groups      *List[tree.SecurityGroup]
+	Groups      *List[neutron.SecurityGroup]
 
 	// Once should be true in a process that reads the cloud once and exits. The Inventory then skips the wait of up to
 	// a second that is needed to cache listeners and pools safely. Set it before the first call.
@@ -73,6 +74,9 @@ type Inventory struct {
 type cacheEntry struct {
 	// firstSeen is when the controller created the load balancer, or first read it.
 	firstSeen time.Time
+	// These flags are set for a load balancer that this process has created. creating is true until it is seen in another
+	// state than PENDING_CREATE. unread is true until its child resources are read while it is not in a PENDING state.
+	creating, unread bool
 	// used is true if a caller has requested the load balancer, so every refresh of the list must include it.
 	// otherProject is true if the load balancer can be read by ID, but is missing from the project's list.
 	used, otherProject bool
@@ -83,6 +87,8 @@ type cacheEntry struct {
 	// children are the child resources from the last read. valid is true if they are current as of updatedAt.
 	children *childResources
 	valid    bool
+	// confirmAt is when valid ends if the child resources are provisional.
+	confirmAt time.Time
 	// validWhilePending is true if the child resources were read while the load balancer was in a PENDING state. They
 	// can be used until that state ends, because the controller does not write to a PENDING load balancer.
 	validWhilePending bool
@@ -90,7 +96,8 @@ type cacheEntry struct {
 	changedPools []string
 	// deletingMembers maps a member's ID to the time at which Octavia accepted its deletion. See DeletingMembers.
 	deletingMembers map[string]time.Time
-	// initialMembers has the members of a new load balancer by pool ID, until its child resources are first read.
+	// initialMembers has the members of a new load balancer by pool ID, until a read of its child resources that
+	// is not provisional.
 	// firstActiveAt is the load balancer's updated_at when it was first observed as ACTIVE.
 	initialMembers map[string][]tree.Member
 	firstActiveAt  string
@@ -103,8 +110,8 @@ func New(api cloudapi.Cloud) *Inventory {
 	i.balancers = newList(i.readBalancers, func(b *tree.Balancer) string { return b.ID })
 	i.FloatingIPs = newList(func(ctx context.Context) ([]tree.FloatingIP, error) { return api.FloatingIPs(ctx, "") },
 		func(ip *tree.FloatingIP) string { return ip.ID })
-	i.Groups = newList(func(ctx context.Context) ([]tree.SecurityGroup, error) { return api.SecurityGroups(ctx, "") },
-		func(g *tree.SecurityGroup) string { return g.ID })
+	i.Groups = newList(func(ctx context.Context) ([]neutron.SecurityGroup, error) { return api.SecurityGroups(ctx, "") },
+		func(g *neutron.SecurityGroup) string { return g.ID })
 	i.listeners = newGroupedList(func(ctx context.Context) ([]tree.Listener, error) { return api.Listeners(ctx, "") },
 		func(l *tree.Listener) string { return l.BalancerID })
 	i.pools = newGroupedList(func(ctx context.Context) ([]tree.Pool, error) { return api.Pools(ctx, "") },

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/inventory"
@@ -346,7 +347,7 @@ func TestFacts_FiltersOutlastADenial(t *testing.T) {
 				Ports: []v1.ServicePort{{Protocol: v1.ProtocolTCP, Port: 80, NodePort: 30080}},
 			}},
 		}))
-		filters := func() *tree.Filters { return must(w.Facts(t.Context(), &intent, spec.Needs{}, nil, nil)).Filters }
+		filters := func() *neutron.Filters { return must(w.Facts(t.Context(), &intent, spec.Needs{}, nil, nil)).Filters }
 		if first := filters(); first == nil || filters() != first {
 			t.Fatal("want one set of filters for all Services")
 		}

@@ -56,13 +56,19 @@ func (i *Inventory) markMembersPendingDelete(balancerID string, members []tree.M
 
 // AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. It polls until no member is PENDING, and
 // gives up if stallTimeout passes without any member finishing. If no member is PENDING at the start, it just waits one
-// poll interval. began is when the caller started waiting.
+// poll interval. began is when the caller started waiting. The members of a single new load balancer are polled at once.
 func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time.Time) {
 	progress := memberProgress{began: began, measuredFrom: time.Now(), lastFinished: time.Now()}
 	for _, pool := range b.AllPools() {
 		progress.pending += countPending(pool.Members)
 	}
-	for poll.Sleep(ctx, progress.nextPollDelay(time.Now())) == nil && progress.pending > 0 {
+	delay := progress.nextPollDelay(time.Now())
+	i.mu.Lock()
+	if progress.pending > 0 && i.isOnlyNewBalancer(b.ID) {
+		delay = 0
+	}
+	i.mu.Unlock()
+	for ; poll.Sleep(ctx, delay) == nil && progress.pending > 0; delay = progress.nextPollDelay(time.Now()) {
 		pools, err := i.cloud.StatusMembers(ctx, b.ID)
 		if err != nil {
 			klog.FromContext(ctx).V(2).Info("Cannot read the status of the load balancer; reading its parts instead", "err", err)

@@ -24,6 +24,8 @@ const (
 	Change   Work = "change"
 	Delete   Work = "delete"
 	Failover Work = "failover"
+	// UrgentChange is a Change whose end must be noticed within seconds, even if many changes are in progress.
+	UrgentChange Work = "urgent change"
 	// Unknown is an operation whose start time is unknown, for example because another process started it.
 	Unknown Work = ""
 )
@@ -33,6 +35,8 @@ func (i *Inventory) newPoller() *poll.Poller[tree.Balancer] {
 		Name:   "load balancer",
 		Read:   i.readStatuses,
 		Queued: Change,
+		Urgent: UrgentChange,
+		Prompt: Create,
 		Retried: func(ctx context.Context, err error) {
 			klog.FromContext(ctx).V(2).Info("Polling load balancers failed; will retry", "err", err)
 		},
@@ -53,6 +57,9 @@ func (i *Inventory) Await(ctx context.Context, id string, kind Work) (tree.Provi
 
 // AwaitSince is like Await, for an operation that started at the earlier time began.
 func (i *Inventory) AwaitSince(ctx context.Context, id string, kind Work, began time.Time) (tree.Provisioning, error) {
+	if createdAt, creating := i.creatingSince(id); creating && (kind == Create || kind == Unknown) {
+		kind, began = Create, createdAt
+	}
 	polled, err := i.poller.AwaitSince(ctx, id, kind, began, func(b tree.Balancer) bool { return !b.Provisioning.Pending() })
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
@@ -65,6 +72,17 @@ func (i *Inventory) AwaitSince(ctx context.Context, id string, kind Work, began 
 		i.recordPollResult(&polled, kind)
 	}
 	return polled.Provisioning, err
+}
+
+// creatingSince returns when this process created a load balancer, and whether that was last seen in PENDING_CREATE.
+// A wait for the creation counts from that time, even if the caller has done other work since or has waited before.
+func (i *Inventory) creatingSince(id string) (createdAt time.Time, creating bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if e := i.entries[id]; e != nil {
+		return e.firstSeen, e.creating
+	}
+	return time.Time{}, false
 }
 
 // recordPollResult copies the polled provisioning status, operating status and updated_at of a load balancer into the

@@ -45,7 +45,7 @@ func TestAwait_OnePollerForAll(t *testing.T) {
 			}
 			all.Wait()
 			polls = append(polls, len(w.cloud.Calls()))
-			ids = []string{w.create("late")}
+			ids = []string{w.create("late"), w.create("later")}
 			w.cloud.ResetCalls()
 		}
 		if polls[0] > 20 || polls[1] > 10 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/internal/address"
@@ -28,7 +29,7 @@ func (pl *planner) decideFloatingIPActions() address.Decision {
 
 func (pl *planner) balancerWillBeDeleted() bool {
 	deletedWithService := pl.desired.Gone && pl.deletesBalancerWithService()
-	return pl.deletingBalancer != nil || pl.shouldRecreateBalancer() || deletedWithService
+	return pl.deletingBalancer != nil || pl.replacesBalancer || deletedWithService
 }
 
 func (pl *planner) filterFloatingIPs(matches func(*address.FloatingIPState) bool) []*address.FloatingIPState {
@@ -186,7 +187,7 @@ func (pl *planner) mustKeepPreviousBalancer(previous *tree.Balancer) bool {
 }
 
 func (pl *planner) isUserCreatedPort(id string) bool {
-	return id == pl.desired.Balancer.VIP.PortID || slices.ContainsFunc(pl.actual.Ports, func(p tree.Port) bool {
+	return id == pl.desired.Balancer.VIP.PortID || slices.ContainsFunc(pl.actual.Ports, func(p neutron.Port) bool {
 		return p.ID == id && tree.OutlivesBalancer(p)
 	})
 }
@@ -201,7 +202,7 @@ func (pl *planner) updatePortDescription() []step.Step {
 		return nil
 	}
 	id := pl.vipPortID()
-	differs := func(p tree.Port) bool { return p.ID == id && p.Description != *text }
+	differs := func(p neutron.Port) bool { return p.ID == id && p.Description != *text }
 	describesNewPort := id == "" && *text != ""
 	if describesNewPort || slices.ContainsFunc(pl.actual.Ports, differs) {
 		return []step.Step{DescribePort{PortID: id, Description: *text}}

@@ -11,27 +11,19 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// createBalancer returns the steps that create the load balancer, or recreate it with its old addresses. Listeners and
-// pools are part of the same call where possible, and createRemainingChildren adds the rest.
+// createBalancer returns the step that creates the load balancer. If the previous one is still being deleted, the new one
+// gets its addresses. Listeners and pools are part of the same call where possible, and createRemainingChildren adds the
+// rest.
 func (pl *planner) createBalancer() []step.Step {
 	desired := pl.desired.Balancer
 	if pl.desired.Capabilities.Has(tree.Tags) {
 		desired.Tags = union(desired.Tags, pl.desired.BalancerName, pl.desired.Cluster.Tag())
 	}
-	if old := cmp.Or(pl.balancer, pl.deletingBalancer); old != nil {
+	if old := pl.deletingBalancer; old != nil {
 		desired.VIP, desired.AdditionalVIPs = replacementVIPs(&desired, old)
 	}
 	desired.Listeners = pl.listenersInCreateRequest()
-	create := CreateLoadBalancer{Desired: desired, Why: pl.creationReason()}
-	if !pl.shouldRecreateBalancer() {
-		return []step.Step{create}
-	}
-	drop := DeleteLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Cascade: true, For: &create,
-		Why: "it is in ERROR and is recreated with the same addresses"}
-	if missing := Lacks(pl.desired, pl.actual); missing != "" {
-		drop.Why += "; it is missing " + missing
-	}
-	return append(pl.prepareFloatingIPsForDeletion(), drop, create)
+	return []step.Step{CreateLoadBalancer{Desired: desired, Why: pl.creationReason()}}
 }
 
 // listenersInCreateRequest returns the listeners to include in the request that creates the load balancer.
@@ -46,8 +38,6 @@ func (pl *planner) listenersInCreateRequest() []tree.Listener {
 // creationReason describes which load balancer the new one replaces, and why. It returns "" if none is replaced.
 func (pl *planner) creationReason() string {
 	switch {
-	case pl.shouldRecreateBalancer():
-		return "replaces the one in ERROR"
 	case pl.deletingBalancer != nil:
 		return "replaces " + pl.deletingBalancer.ID + ", which is being deleted"
 	case pl.actual.MissingID != "":
@@ -65,7 +55,7 @@ func (pl *planner) needsSeparateCreate(l tree.Listener) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(pl.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
 	}
 	return pl.desired.Serial || !pl.desired.Capabilities.Has(tree.FullyPopulatedCreate) ||
-		l.Protocol == tree.TerminatedHTTPS && (pl.shouldRecreateBalancer() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
+		l.Protocol == tree.TerminatedHTTPS && (l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
 }
 
 // createRemainingChildren returns the steps that create the listeners, pools and health monitors that were left out of

@@ -37,7 +37,7 @@ func Check(desired tree.Desired, actual tree.Actual) error {
 	switch pl := newPlanner(desired, actual); {
 	case desired.Gone:
 		return nil
-	case pl.needsNewBalancer():
+	case pl.balancer == nil:
 		return cloud.Join(pl.checkVIPs(), pl.decideFloatingIPActions().Problem)
 	case pl.needsExternalRepair():
 		return fmt.Errorf("load balancer %s %w", pl.balancer.Label(), ErrBroken)
@@ -66,13 +66,6 @@ func (pl *planner) checkVIPs() error {
 		}
 	}
 	return nil
-}
-
-// Recreates reports whether the plan deletes and recreates the load balancer.
-//
-// Deprecated: The controller does not use it. Inspect the steps of the plan instead.
-func Recreates(desired tree.Desired, actual tree.Actual) bool {
-	return newPlanner(desired, actual).shouldRecreateBalancer()
 }
 
 // CheckDeletion returns ErrBroken if the cleanup of a deleted Service is blocked by a load balancer in ERROR that this

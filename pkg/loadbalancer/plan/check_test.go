@@ -6,6 +6,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -134,7 +135,7 @@ func TestDescribe_LongLinesCut(t *testing.T) {
 			"+[fd00::1]:7 +[fd00::1]:8 +[fd00::1]:9 and 2 more)": plan.SetMembers{Pool: plan.PoolRef{Key: tree.Key{Transport: tree.TCP, Port: 80}}, Added: targets},
 		"add the managed security group to port p in place of a, b": plan.SetPortGroups{PortID: "p", Add: &plan.GroupRef{}, Remove: []string{"a", "b"}},
 		"change monitor of pool x: delay":                           plan.UpdateMonitor{Pool: plan.PoolRef{ID: "x"}, Why: "delay"},
-		"delete rule ingress IPv6 any protocol/1-9 from g":          plan.DeleteRule{Rule: tree.RuleMatch{Direction: "ingress", EtherType: "IPv6", PortMin: 1, PortMax: 9, RemoteGroupID: "g"}},
+		"delete rule ingress IPv6 any protocol/1-9 from g":          plan.DeleteRule{Rule: neutron.RuleMatch{Direction: "ingress", EtherType: "IPv6", PortMin: 1, PortMax: 9, RemoteGroupID: "g"}},
 	} {
 		if got := s.String(); got != want {
 			t.Errorf("got %q, want %q", got, want)

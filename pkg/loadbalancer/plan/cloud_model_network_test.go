@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -18,7 +19,7 @@ func (c *cloudModel) address(id string) *tree.FloatingIP {
 	return nil
 }
 
-func (c *cloudModel) port(id string) *tree.Port {
+func (c *cloudModel) port(id string) *neutron.Port {
 	for i := range c.ports {
 		if c.ports[i].ID == id {
 			return &c.ports[i]
@@ -27,7 +28,7 @@ func (c *cloudModel) port(id string) *tree.Port {
 	return nil
 }
 
-func (c *cloudModel) group(id string) *tree.SecurityGroup {
+func (c *cloudModel) group(id string) *neutron.SecurityGroup {
 	for i := range c.groups {
 		if c.groups[i].ID == id {
 			return &c.groups[i]
@@ -113,7 +114,7 @@ func (c *cloudModel) attach(id string) error {
 func (c *cloudModel) applyGroup(s step.Step) (bool, error) {
 	switch s := s.(type) {
 	case plan.CreateSecurityGroup:
-		g := tree.SecurityGroup{ID: c.id("sg"), Name: s.Name, Description: s.Description}
+		g := neutron.SecurityGroup{ID: c.id("sg"), Name: s.Name, Description: s.Description}
 		c.groups, c.made.group = append(c.groups, g), g.ID
 		return true, nil
 	case plan.CreateRules:
@@ -122,7 +123,7 @@ func (c *cloudModel) applyGroup(s step.Step) (bool, error) {
 		for i := range c.groups {
 			g := &c.groups[i]
 			if n := len(g.Rules); true {
-				g.Rules = slices.DeleteFunc(slices.Clone(g.Rules), func(r tree.Rule) bool { return r.ID == s.ID })
+				g.Rules = slices.DeleteFunc(slices.Clone(g.Rules), func(r neutron.GroupRule) bool { return r.ID == s.ID })
 				if len(g.Rules) < n {
 					return true, nil
 				}
@@ -140,7 +141,7 @@ func (c *cloudModel) applyGroup(s step.Step) (bool, error) {
 		if c.group(s.ID) == nil {
 			return true, refuse("no group %q", s.ID)
 		}
-		c.groups = slices.DeleteFunc(c.groups, func(g tree.SecurityGroup) bool { return g.ID == s.ID })
+		c.groups = slices.DeleteFunc(c.groups, func(g neutron.SecurityGroup) bool { return g.ID == s.ID })
 		return true, nil
 	case plan.DescribePort:
 		id := s.PortID
@@ -170,10 +171,10 @@ func (c *cloudModel) createRules(s plan.CreateRules) error {
 		return refuse("no group %v", s.Group)
 	}
 	for _, match := range s.Rules {
-		if slices.ContainsFunc(g.Rules, func(r tree.Rule) bool { return r.RuleMatch == match }) {
+		if slices.ContainsFunc(g.Rules, func(r neutron.GroupRule) bool { return r.RuleMatch == match }) {
 			return refuse("rule exists")
 		}
-		g.Rules = append(slices.Clone(g.Rules), tree.Rule{ID: c.id("rule"), RuleMatch: match, Description: s.Description})
+		g.Rules = append(slices.Clone(g.Rules), neutron.GroupRule{ID: c.id("rule"), RuleMatch: match, Description: s.Description})
 	}
 	return nil
 }

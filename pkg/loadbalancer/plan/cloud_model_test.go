@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -16,8 +17,8 @@ import (
 type cloudModel struct {
 	balancers []tree.Balancer
 	addresses []tree.FloatingIP
-	groups    []tree.SecurityGroup
-	ports     []tree.Port
+	groups    []neutron.SecurityGroup
+	ports     []neutron.Port
 	serial    int
 	// made is what the current plan has created so far.
 	made struct {
@@ -136,7 +137,7 @@ func (c *cloudModel) createBalancer(s plan.CreateLoadBalancer) error {
 	}
 	if b.VIP.PortID == "" {
 		b.VIP.PortID = c.id("vip")
-		c.ports = append(c.ports, tree.Port{ID: b.VIP.PortID, Name: "octavia-lb-" + b.ID, PortSecurity: true, SecurityGroupIDs: []string{}})
+		c.ports = append(c.ports, neutron.Port{ID: b.VIP.PortID, Name: "octavia-lb-" + b.ID, PortSecurity: true, SecurityGroupIDs: []string{}})
 	}
 	b.Listeners = slices.Clone(b.Listeners)
 	for i := range b.Listeners {
@@ -174,11 +175,11 @@ func (c *cloudModel) deleteBalancer(s plan.DeleteLoadBalancer) error {
 	}
 	port := b.VIP.PortID
 	c.balancers = slices.DeleteFunc(c.balancers, func(b tree.Balancer) bool { return b.ID == s.ID })
-	own := slices.ContainsFunc(c.ports, func(p tree.Port) bool { return p.ID == port && strings.HasPrefix(p.Name, "octavia-lb-") })
+	own := slices.ContainsFunc(c.ports, func(p neutron.Port) bool { return p.ID == port && strings.HasPrefix(p.Name, "octavia-lb-") })
 	if !own {
 		return nil // a port that the user made stays, and what is on it
 	}
-	c.ports = slices.DeleteFunc(c.ports, func(p tree.Port) bool { return p.ID == port })
+	c.ports = slices.DeleteFunc(c.ports, func(p neutron.Port) bool { return p.ID == port })
 	for i := range c.addresses {
 		if c.addresses[i].PortID == port {
 			c.addresses[i].PortID, c.addresses[i].FixedIP = "", ""

@@ -20,14 +20,14 @@ import (
 // KeptDefaultRules are the default rules that stay in a managed security group, because ports may depend on them.
 type KeptDefaultRules struct {
 	GroupID string
-	Rules   []tree.Rule
+	Rules   []neutron.GroupRule
 	// PortIDs are the sorted IDs of the ports whose own security groups do not allow all that Rules allow.
 	PortIDs []string
 }
 
 // DescribeRules lists the rules for a message.
 func (k KeptDefaultRules) DescribeRules() string {
-	return formatList(lists.Map(k.Rules, func(r tree.Rule) string { return formatRule(r.RuleMatch) }))
+	return formatList(lists.Map(k.Rules, func(r neutron.GroupRule) string { return formatRule(r.RuleMatch) }))
 }
 
 // CheckDefaultRules decides which default rules are deleted from the Service's security group, and records them in
@@ -35,7 +35,7 @@ func (k KeptDefaultRules) DescribeRules() string {
 //
 // A rule is deleted only if every port that has the group allows the same traffic through one of its own groups. If a rule
 // stays, a new port that it would open further gets the group only if the load balancer cannot reach it otherwise.
-func CheckDefaultRules(desired *tree.Desired, actual tree.Actual, all []*tree.SecurityGroup) (kept KeptDefaultRules) {
+func CheckDefaultRules(desired *tree.Desired, actual tree.Actual, all []*neutron.SecurityGroup) (kept KeptDefaultRules) {
 	pl := newPlanner(*desired, actual)
 	groups := pl.findManagedGroups()
 	group := groups.groupToKeep
@@ -43,9 +43,9 @@ func CheckDefaultRules(desired *tree.Desired, actual tree.Actual, all []*tree.Se
 		return kept
 	}
 	ports := lists.Pointers(actual.Ports)
-	current := lists.Filter(ports, func(p *tree.Port) bool { return portHasGroup(p, group.ID) })
+	current := lists.Filter(ports, func(p *neutron.Port) bool { return portHasGroup(p, group.ID) })
 	joining := lists.Filter(ports, groups.mustBeAddedTo)
-	intent, affected := desired.SecurityGroup, sets.New[*tree.Port]()
+	intent, affected := desired.SecurityGroup, sets.New[*neutron.Port]()
 	for _, rule := range pl.defaultRules(group, len(current) > 0) {
 		dependent, widened := portsLacking(&rule, current, all), portsLacking(&rule, joining, all)
 		if len(dependent) == 0 {
@@ -62,7 +62,7 @@ func CheckDefaultRules(desired *tree.Desired, actual tree.Actual, all []*tree.Se
 		}
 	}
 	kept.GroupID = group.ID
-	kept.PortIDs = lists.Unique(lists.Map(affected.UnsortedList(), func(p *tree.Port) string { return p.ID }))
+	kept.PortIDs = lists.Unique(lists.Map(affected.UnsortedList(), func(p *neutron.Port) string { return p.ID }))
 	return kept
 }
 
@@ -72,22 +72,22 @@ func CheckDefaultRules(desired *tree.Desired, actual tree.Actual, all []*tree.Se
 //   - The rule was created together with the group. That proves nothing in an adopted group, where the rules that the
 //     other controller added at once have no description either.
 //   - The creation of the group was interrupted, so that it has neither ports nor rules of the controller.
-func (pl *planner) defaultRules(group *tree.SecurityGroup, hasPorts bool) []tree.Rule {
-	managed := func(r tree.Rule) bool { return group.Manages(pl.desired.Cluster, &r) }
-	wanted := pl.desiredRules(group)
+func (pl *planner) defaultRules(group *neutron.SecurityGroup, hasPorts bool) []neutron.GroupRule {
+	managed := func(r neutron.GroupRule) bool { return tree.IsManagedRule(pl.desired.Cluster, group, &r) }
+	wanted := DesiredRules(pl.desired.SecurityGroup, group)
 	interrupted := !hasPorts && len(wanted) > 0 && !slices.ContainsFunc(group.Rules, managed)
-	rules := lists.Filter(group.Rules, func(r tree.Rule) bool {
-		allEgress := r.RuleMatch == tree.RuleMatch{Direction: neutron.Egress, EtherType: r.EtherType} && r.RemoteAddressGroupID == ""
-		byNeutron := r.Description == "" && (allEgress || !group.Adopted() && (r.CreatedWithGroup || interrupted))
+	rules := lists.Filter(group.Rules, func(r neutron.GroupRule) bool {
+		allEgress := r.RuleMatch == neutron.RuleMatch{Direction: neutron.Egress, EtherType: r.EtherType} && r.RemoteAddressGroupID == ""
+		byNeutron := r.Description == "" && (allEgress || !tree.IsAdoptedGroup(group) && (r.CreatedWithGroup || interrupted))
 		return byNeutron && !slices.Contains(wanted, withExplicitRemote(&r))
 	})
-	slices.SortFunc(rules, func(x, y tree.Rule) int { return x.Compare(y.RuleMatch) })
+	slices.SortFunc(rules, func(x, y neutron.GroupRule) int { return x.Compare(y.RuleMatch) })
 	return rules
 }
 
 // portsLacking returns the ports on which no visible security group allows all that the rule allows. Managed groups do not
 // count, because they lose their default rules too, and are deleted with their Services.
-func portsLacking(rule *tree.Rule, ports []*tree.Port, all []*tree.SecurityGroup) []*tree.Port {
+func portsLacking(rule *neutron.GroupRule, ports []*neutron.Port, all []*neutron.SecurityGroup) []*neutron.Port {
 	checked := map[string]bool{}
 	allows := func(id string) bool {
 		if _, found := checked[id]; !found {
@@ -96,14 +96,14 @@ func portsLacking(rule *tree.Rule, ports []*tree.Port, all []*tree.SecurityGroup
 		}
 		return checked[id]
 	}
-	return lists.Filter(ports, func(p *tree.Port) bool { return !slices.ContainsFunc(p.SecurityGroupIDs, allows) })
+	return lists.Filter(ports, func(p *neutron.Port) bool { return !slices.ContainsFunc(p.SecurityGroupIDs, allows) })
 }
 
 // reachableWithoutGroup reports whether the port's own security groups allow all traffic that the Service needs.
-func (pl *planner) reachableWithoutGroup(p *tree.Port, group *tree.SecurityGroup, all []*tree.SecurityGroup) bool {
-	wanted := pl.desiredRules(group)
-	return len(wanted) > 0 && !slices.ContainsFunc(wanted, func(r tree.RuleMatch) bool {
-		return len(portsLacking(&tree.Rule{RuleMatch: r}, []*tree.Port{p}, all)) > 0
+func (pl *planner) reachableWithoutGroup(p *neutron.Port, group *neutron.SecurityGroup, all []*neutron.SecurityGroup) bool {
+	wanted := DesiredRules(pl.desired.SecurityGroup, group)
+	return len(wanted) > 0 && !slices.ContainsFunc(wanted, func(r neutron.RuleMatch) bool {
+		return len(portsLacking(&neutron.GroupRule{RuleMatch: r}, []*neutron.Port{p}, all)) > 0
 	})
 }
 

@@ -7,45 +7,46 @@ import (
 	"testing"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-var allEgress = tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}
+var allEgress = neutron.RuleMatch{Direction: "egress", EtherType: "IPv4"}
 
 // groupInput is a Service whose security group "web" has a rule for its NodePort, and the default rule "egress".
 type groupInput struct {
 	desired tree.Desired
 	actual  tree.Actual
-	group   *tree.SecurityGroup
+	group   *neutron.SecurityGroup
 }
 
 // newGroupInput takes the security groups of each port, separated by spaces. The ports are named a, b and so on.
 func newGroupInput(ports ...string) *groupInput {
 	service := owner.Service{Namespace: "shop", Name: "web", UID: "uid"}
-	intent := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(service), Rules: []tree.RuleMatch{ingress(30080)}}
+	intent := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(service), Rules: []neutron.RuleMatch{ingress(30080)}}
 	in := &groupInput{
 		desired: tree.Desired{Cluster: blue, Service: service, SecurityGroup: intent},
-		actual: tree.Actual{Owned: true, Balancer: &tree.Balancer{ID: "lb", Provisioning: tree.Active}, SecurityGroups: []tree.SecurityGroup{{
+		actual: tree.Actual{Owned: true, Balancer: &tree.Balancer{ID: "lb", Provisioning: tree.Active}, SecurityGroups: []neutron.SecurityGroup{{
 			ID: "web", Name: intent.Name, Description: blue.SecurityGroupDescription(service),
-			Rules: []tree.Rule{{ID: "egress", RuleMatch: allEgress}, {ID: "port", RuleMatch: ingress(30080), Description: blue.Tag()}},
+			Rules: []neutron.GroupRule{{ID: "egress", RuleMatch: allEgress}, {ID: "port", RuleMatch: ingress(30080), Description: blue.Tag()}},
 		}}},
 	}
 	in.group = &in.actual.SecurityGroups[0]
 	for i, groups := range ports {
 		id := string(rune('a' + i))
 		intent.PortIDs = append(intent.PortIDs, id)
-		in.actual.Ports = append(in.actual.Ports, tree.Port{ID: id, PortSecurity: true, SecurityGroupIDs: strings.Fields(groups)})
+		in.actual.Ports = append(in.actual.Ports, neutron.Port{ID: id, PortSecurity: true, SecurityGroupIDs: strings.Fields(groups)})
 	}
 	return in
 }
 
 func (in *groupInput) check() plan.KeptDefaultRules {
-	open := []tree.Rule{{RuleMatch: allEgress}}
-	return plan.CheckDefaultRules(&in.desired, in.actual, []*tree.SecurityGroup{
-		in.group, {ID: "open", Rules: open}, {ID: "closed"}, {ID: "nodeports", Rules: []tree.Rule{{RuleMatch: ingress(30080)}}},
+	open := []neutron.GroupRule{{RuleMatch: allEgress}}
+	return plan.CheckDefaultRules(&in.desired, in.actual, []*neutron.SecurityGroup{
+		in.group, {ID: "open", Rules: open}, {ID: "closed"}, {ID: "nodeports", Rules: []neutron.GroupRule{{RuleMatch: ingress(30080)}}},
 		{ID: "upstream", Name: "lb-sg-api", Rules: open}, {ID: "renamed", Description: blue.SecurityGroupDescription(api), Rules: open},
 	})
 }
@@ -109,27 +110,27 @@ func TestDefaultRules_NewPortGetsGroupWhileRulesAreUnknown(t *testing.T) {
 }
 
 func TestDefaultRules_DistinguishedFromUserRules(t *testing.T) {
-	ssh := tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 22, PortMax: 23}
+	ssh := neutron.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 22, PortMax: 23}
 	adopted := func(in *groupInput) { in.group.Description = "" }
 	interrupted := func(in *groupInput) { in.group.Rules = nil }
 	for name, tc := range map[string]struct {
-		rule tree.Rule
+		rule neutron.GroupRule
 		port string
 		edit func(*groupInput)
 		want bool
 	}{
-		"all egress":                     {tree.Rule{RuleMatch: allEgress}, "web", nil, true},
-		"all egress, adopted group":      {tree.Rule{RuleMatch: allEgress}, "web", adopted, true},
-		"all egress, with a description": {tree.Rule{RuleMatch: allEgress, Description: "mine"}, "web", nil, false},
-		"egress to an address group":     {tree.Rule{RuleMatch: allEgress, RemoteAddressGroupID: "office"}, "web", nil, false},
-		"created with the group":         {tree.Rule{RuleMatch: ssh, CreatedWithGroup: true}, "web", nil, true},
-		"created with an adopted group":  {tree.Rule{RuleMatch: ssh, CreatedWithGroup: true}, "web", adopted, false},
-		"needed by the Service":          {tree.Rule{RuleMatch: ingress(30080), CreatedWithGroup: true}, "web", nil, false},
-		"created later":                  {tree.Rule{RuleMatch: ssh}, "web", nil, false},
-		"no port":                        {tree.Rule{RuleMatch: ssh}, "", nil, false},
-		"no rule of the controller":      {tree.Rule{RuleMatch: ssh}, "web", interrupted, false},
-		"interrupted creation":           {tree.Rule{RuleMatch: ssh}, "", interrupted, true},
-		"nothing to create": {tree.Rule{RuleMatch: ssh}, "", func(in *groupInput) {
+		"all egress":                     {neutron.GroupRule{RuleMatch: allEgress}, "web", nil, true},
+		"all egress, adopted group":      {neutron.GroupRule{RuleMatch: allEgress}, "web", adopted, true},
+		"all egress, with a description": {neutron.GroupRule{RuleMatch: allEgress, Description: "mine"}, "web", nil, false},
+		"egress to an address group":     {neutron.GroupRule{RuleMatch: allEgress, RemoteAddressGroupID: "office"}, "web", nil, false},
+		"created with the group":         {neutron.GroupRule{RuleMatch: ssh, CreatedWithGroup: true}, "web", nil, true},
+		"created with an adopted group":  {neutron.GroupRule{RuleMatch: ssh, CreatedWithGroup: true}, "web", adopted, false},
+		"needed by the Service":          {neutron.GroupRule{RuleMatch: ingress(30080), CreatedWithGroup: true}, "web", nil, false},
+		"created later":                  {neutron.GroupRule{RuleMatch: ssh}, "web", nil, false},
+		"no port":                        {neutron.GroupRule{RuleMatch: ssh}, "", nil, false},
+		"no rule of the controller":      {neutron.GroupRule{RuleMatch: ssh}, "web", interrupted, false},
+		"interrupted creation":           {neutron.GroupRule{RuleMatch: ssh}, "", interrupted, true},
+		"nothing to create": {neutron.GroupRule{RuleMatch: ssh}, "", func(in *groupInput) {
 			in.group.Rules, in.desired.SecurityGroup.Rules = nil, nil
 		}, false},
 	} {
@@ -160,11 +161,11 @@ func TestDefaultRules_DeletedFirstInEveryPlan(t *testing.T) {
 }
 
 func TestStatelessGroup_GetsReplyRules(t *testing.T) {
-	dns := tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "udp", PortMin: 30053, PortMax: 30053, RemotePrefix: "0.0.0.0/0"}
-	tcpReplies := tree.RuleMatch{Direction: "egress", EtherType: "IPv4", Protocol: "tcp", PortMin: 1024, PortMax: 65535, RemotePrefix: ingress(1).RemotePrefix}
-	udpReplies := tree.RuleMatch{Direction: "egress", EtherType: "IPv4", Protocol: "udp", RemotePrefix: "0.0.0.0/0"}
-	replies := func(in *groupInput) (rules []tree.RuleMatch) {
-		in.desired.SecurityGroup.Rules = []tree.RuleMatch{ingress(30080), ingress(30443), dns}
+	dns := neutron.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "udp", PortMin: 30053, PortMax: 30053, RemotePrefix: "0.0.0.0/0"}
+	tcpReplies := neutron.RuleMatch{Direction: "egress", EtherType: "IPv4", Protocol: "tcp", PortMin: 1024, PortMax: 65535, RemotePrefix: ingress(1).RemotePrefix}
+	udpReplies := neutron.RuleMatch{Direction: "egress", EtherType: "IPv4", Protocol: "udp", RemotePrefix: "0.0.0.0/0"}
+	replies := func(in *groupInput) (rules []neutron.RuleMatch) {
+		in.desired.SecurityGroup.Rules = []neutron.RuleMatch{ingress(30080), ingress(30443), dns}
 		for _, s := range plan.Plan(in.desired, in.actual) {
 			// Release 0.8.0 deletes the rules with the cluster's tag that it does not know.
 			if create, ok := s.(plan.CreateRules); ok && !blue.IsTag(create.Description) {
@@ -175,16 +176,16 @@ func TestStatelessGroup_GetsReplyRules(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		edit func(*groupInput)
-		want []tree.RuleMatch
+		want []neutron.RuleMatch
 	}{
 		"stateful":  {func(*groupInput) {}, nil},
-		"stateless": {func(in *groupInput) { in.group.Stateless = true }, []tree.RuleMatch{tcpReplies, udpReplies}},
+		"stateless": {func(in *groupInput) { in.group.Stateless = true }, []neutron.RuleMatch{tcpReplies, udpReplies}},
 		"new": {func(in *groupInput) {
 			in.actual.SecurityGroups, in.desired.SecurityGroup.Stateless = nil, new(true)
-		}, []tree.RuleMatch{tcpReplies, udpReplies}},
+		}, []neutron.RuleMatch{tcpReplies, udpReplies}},
 		"a user's rule would be a duplicate": {func(in *groupInput) {
 			in.group.Stateless, in.group.Rules[0].Protocol = true, "udp"
-		}, []tree.RuleMatch{tcpReplies}},
+		}, []neutron.RuleMatch{tcpReplies}},
 	} {
 		in := newGroupInput("web")
 		if tc.edit(in); !slices.Equal(replies(in), tc.want) {
@@ -194,8 +195,8 @@ func TestStatelessGroup_GetsReplyRules(t *testing.T) {
 
 	in := newGroupInput("web")
 	in.group.Stateless = true
-	in.group.Rules = append(in.group.Rules, lists.Map([]tree.RuleMatch{tcpReplies, udpReplies}, func(r tree.RuleMatch) tree.Rule {
-		return tree.Rule{ID: fmt.Sprint(r.Protocol, "-replies"), RuleMatch: r, Description: tree.ReplyRuleDescription(blue)}
+	in.group.Rules = append(in.group.Rules, lists.Map([]neutron.RuleMatch{tcpReplies, udpReplies}, func(r neutron.RuleMatch) neutron.GroupRule {
+		return neutron.GroupRule{ID: fmt.Sprint(r.Protocol, "-replies"), RuleMatch: r, Description: tree.ReplyRuleDescription(blue)}
 	})...)
 	if got := describeGroupSteps(plan.Plan(in.desired, in.actual)); got != "obsolete:udp-replies" {
 		t.Errorf("without a UDP port: got %q, want only its reply rule deleted", got)

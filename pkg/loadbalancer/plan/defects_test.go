@@ -8,6 +8,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
@@ -137,7 +138,6 @@ func TestErrorStatus_Repaired(t *testing.T) {
 	w, s := shop(t)
 	w.first().Provisioning = tree.Failed
 	w.wants(t, s, "fail over load balancer kube_service_blue_shop_web: it is in ERROR")
-	s.recreate = true
 	address := w.first().VIP.Address
 	w.reach(t, s.desired())
 	w.settled(t, s.desired())
@@ -152,12 +152,10 @@ func TestErrorStatus_Repaired(t *testing.T) {
 	}
 }
 
-// Recreating it would take the listeners of others along.
-func TestErrorStatus_SharedNotRecreated(t *testing.T) {
+func TestErrorStatus_SharedIsFailedOver(t *testing.T) {
 	w, s := shop(t)
 	w.reach(t, (&intent{service: api, shared: w.first().ID}).desired())
 	w.first().Provisioning = tree.Failed
-	s.recreate = true
 	w.wants(t, s, "fail over load balancer kube_service_blue_shop_web: it is in ERROR")
 }
 
@@ -250,8 +248,8 @@ func TestRulesOfOthersStay(t *testing.T) {
 	s.groups = true
 	w.reach(t, s.desired())
 	g := &w.groups[len(w.groups)-1]
-	g.Rules = append(g.Rules, tree.Rule{ID: "by-hand", RuleMatch: ingress(22), Description: "mine"},
-		tree.Rule{ID: "egress", RuleMatch: tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}})
+	g.Rules = append(g.Rules, neutron.GroupRule{ID: "by-hand", RuleMatch: ingress(22), Description: "mine"},
+		neutron.GroupRule{ID: "egress", RuleMatch: neutron.RuleMatch{Direction: "egress", EtherType: "IPv4"}})
 	w.settled(t, s.desired())
 	// In a group that openstack-cloud-controller-manager created, no rule is marked; manually added rules have a
 	// description or a range.

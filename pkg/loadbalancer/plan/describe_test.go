@@ -3,6 +3,7 @@ package plan_test
 import (
 	"testing"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -18,7 +19,7 @@ func TestSharing_GuestKeepsPortDescription(t *testing.T) {
 	d := tree.Desired{Cluster: c, Service: api, BalancerName: c.BalancerName(api), Shared: b.ID,
 		FloatingIP: &tree.DesiredFloatingIP{NetworkID: "public"}, PortDescription: &text}
 	actual := tree.Actual{Balancer: &b, FloatingIPs: []tree.FloatingIP{{ID: "f", PortID: "vip", Address: "203.0.113.9"}},
-		Ports: []tree.Port{{ID: "vip", Description: "the door of web"}}}
+		Ports: []neutron.Port{{ID: "vip", Description: "the door of web"}}}
 	if steps := plan.Plan(d, actual); len(steps) > 0 {
 		t.Errorf("got %v, want nothing", lines(steps))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -88,24 +89,24 @@ var disturbances = map[string]func(*cloudModel, *tree.Balancer, int){
 		w.addresses = append(w.addresses, tree.FloatingIP{ID: id, Address: "198.51.100." + id, NetworkID: "public", Description: blue.FloatingIPDescription(web)})
 	},
 	"group made twice": func(w *cloudModel, _ *tree.Balancer, _ int) {
-		w.groups = append(w.groups, tree.SecurityGroup{ID: w.id("sg"), Name: owner.SecurityGroupName(web), Description: blue.SecurityGroupDescription(web)})
+		w.groups = append(w.groups, neutron.SecurityGroup{ID: w.id("sg"), Name: owner.SecurityGroupName(web), Description: blue.SecurityGroupDescription(web)})
 	},
-	"group of openstack-cloud-controller-manager": groups(func(_ *cloudModel, g *tree.SecurityGroup) {
+	"group of openstack-cloud-controller-manager": groups(func(_ *cloudModel, g *neutron.SecurityGroup) {
 		g.Description = "Security Group for shop/web Service LoadBalancer in cluster blue"
 		for i := range g.Rules {
 			g.Rules[i].Description = ""
 		}
 	}),
-	"rule gone": groups(func(_ *cloudModel, g *tree.SecurityGroup) { g.Rules = g.Rules[:len(g.Rules)/2] }),
-	"rule too many": groups(func(w *cloudModel, g *tree.SecurityGroup) {
-		if !slices.ContainsFunc(g.Rules, func(r tree.Rule) bool { return r.RuleMatch == ingress(30999) }) {
-			g.Rules = append(g.Rules, tree.Rule{ID: w.id("rule"), RuleMatch: ingress(30999), Description: blue.Tag()})
+	"rule gone": groups(func(_ *cloudModel, g *neutron.SecurityGroup) { g.Rules = g.Rules[:len(g.Rules)/2] }),
+	"rule too many": groups(func(w *cloudModel, g *neutron.SecurityGroup) {
+		if !slices.ContainsFunc(g.Rules, func(r neutron.GroupRule) bool { return r.RuleMatch == ingress(30999) }) {
+			g.Rules = append(g.Rules, neutron.GroupRule{ID: w.id("rule"), RuleMatch: ingress(30999), Description: blue.Tag()})
 		}
 	}),
 	"group off a port": func(w *cloudModel, _ *tree.Balancer, i int) {
 		w.ports[i%len(nodes)].SecurityGroupIDs = []string{"default"}
 	},
-	"group on a port": groups(func(w *cloudModel, g *tree.SecurityGroup) {
+	"group on a port": groups(func(w *cloudModel, g *neutron.SecurityGroup) {
 		if p := w.port("port-users"); !slices.Contains(p.SecurityGroupIDs, g.ID) {
 			p.SecurityGroupIDs = append(p.SecurityGroupIDs, g.ID)
 		}
@@ -143,7 +144,7 @@ func addresses(change func(*tree.FloatingIP)) func(*cloudModel, *tree.Balancer, 
 	}
 }
 
-func groups(change func(*cloudModel, *tree.SecurityGroup)) func(*cloudModel, *tree.Balancer, int) {
+func groups(change func(*cloudModel, *neutron.SecurityGroup)) func(*cloudModel, *tree.Balancer, int) {
 	return func(w *cloudModel, _ *tree.Balancer, _ int) {
 		for i := range w.groups {
 			if w.groups[i].ID != "default" {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/cloud"
 	"underlay/internal/neutron"
 	"underlay/internal/step"
@@ -31,6 +33,7 @@ var (
 //	set up a Service port                   deleting old listeners, pools and rules, except to free quota
 //	create a security group rule            adding a monitor to a pool that serves traffic
 //	delete a default rule that matters      adding rules to the security group, and adding the group to ports
+//	add the group to a substitute's port    adding that node to pools that have enough other members
 //	restrict access                         changes to floating IPs
 //	apply any step                          deleting a security group, and cleaning up a previous load balancer
 func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) error) (run []step.Step, failures []error) {
@@ -40,12 +43,22 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 			b.newListeners[create.Desired.Key()] = true
 		}
 	}
-	for _, s := range steps {
-		if b.blocks(s) && !deletesSupersededCertificate(s, actual, b.targets) {
-			b.recordFailure(s, nil)
+	waiting := waitingNodes{actual: actual, addresses: sets.New[string]()}
+	for _, planned := range steps {
+		s := waiting.leaveOutOf(planned)
+		if s == nil {
 			continue
 		}
-		switch err := failure(s); {
+		if b.blocks(s) && !deletesSupersededCertificate(s, actual, b.targets) {
+			b.recordFailure(s, nil)
+			waiting.recordSkipped(s)
+			continue
+		}
+		err := failure(s)
+		if err != nil {
+			waiting.recordSkipped(s)
+		}
+		switch {
 		case err == nil:
 			run = append(run, s)
 		case errors.Is(err, ErrPostponed):

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -36,7 +37,7 @@ func TestRunnable(t *testing.T) {
 		"+ip": plan.CreateFloatingIP{}, "detach": plan.DetachFloatingIP{},
 		"+group": plan.CreateSecurityGroup{}, "+rules": plan.CreateRules{}, "-rule": plan.DeleteRule{}, "-group": plan.DeleteSecurityGroup{},
 		"-default": plan.DeleteDefaultRule{}, "-redundant": plan.DeleteDefaultRule{Redundant: true},
-		"-reply": plan.DeleteRule{Rule: tree.RuleMatch{Direction: "egress", PortMin: 1024, PortMax: 65535}},
+		"-reply": plan.DeleteRule{Rule: neutron.RuleMatch{Direction: "egress", PortMin: 1024, PortMax: 65535}},
 		"join":   plan.SetPortGroups{Add: &plan.GroupRef{}}, "leave": plan.SetPortGroups{Remove: []string{"group"}},
 	}
 	// The first step of each plan fails.
@@ -169,7 +170,7 @@ func TestEssentials(t *testing.T) {
 }
 
 func TestMatchGroups(t *testing.T) {
-	all := []*tree.SecurityGroup{{ID: "ours"}, {ID: "stateful"}, {ID: "stateless", Stateless: true}}
+	all := []*neutron.SecurityGroup{{ID: "ours"}, {ID: "stateful"}, {ID: "stateless", Stateless: true}}
 	// The groups of the ports a, b and c.
 	for groups, want := range map[string]string{
 		"stateless stateless stateless": "true [a b c] []",
@@ -178,9 +179,9 @@ func TestMatchGroups(t *testing.T) {
 		"unknown unknown unknown":       "any [a b c] []",
 		"ours ours ours":                "any [a b c] []",
 	} {
-		group, actual := tree.DesiredSecurityGroup{PortIDs: []string{"a", "b", "c"}}, tree.Actual{SecurityGroups: []tree.SecurityGroup{*all[0]}}
+		group, actual := tree.DesiredSecurityGroup{PortIDs: []string{"a", "b", "c"}}, tree.Actual{SecurityGroups: []neutron.SecurityGroup{*all[0]}}
 		for i, id := range strings.Fields(groups) {
-			actual.Ports = append(actual.Ports, tree.Port{ID: group.PortIDs[i], PortSecurity: true, SecurityGroupIDs: []string{id}})
+			actual.Ports = append(actual.Ports, neutron.Port{ID: group.PortIDs[i], PortSecurity: true, SecurityGroupIDs: []string{id}})
 		}
 		leftOut, stateless := plan.MatchGroups(&group, &actual, all), "any"
 		if group.Stateless != nil {

@@ -3,6 +3,7 @@ package plan_test
 import (
 	"slices"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -24,7 +25,6 @@ type intent struct {
 	keep     bool
 	stepwise bool
 	serial   bool
-	recreate bool
 	gone     bool
 	provider string
 	shared   string
@@ -46,7 +46,7 @@ type wantedPort struct {
 func (in *intent) desired() tree.Desired {
 	name := blue.BalancerName(in.service)
 	d := tree.Desired{
-		Cluster: blue, Service: in.service, BalancerName: name, Gone: in.gone, Recreate: in.recreate,
+		Cluster: blue, Service: in.service, BalancerName: name, Gone: in.gone,
 		Capabilities: tree.Capabilities{Version: tree.Version{Major: 2, Minor: 27}, Provider: in.provider},
 		Shared:       in.shared, KeepFloatingIP: in.keep, CascadeDelete: !in.stepwise, Serial: in.serial,
 	}
@@ -122,14 +122,14 @@ func (in *intent) listener(i int, p wantedPort) tree.Listener {
 
 func (in *intent) group() *tree.DesiredSecurityGroup {
 	g := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(in.service), Description: blue.SecurityGroupDescription(in.service),
-		Rules: []tree.RuleMatch{}, PortIDs: []string{}}
+		Rules: []neutron.RuleMatch{}, PortIDs: []string{}}
 	for _, p := range in.ports {
 		if p.nodePort == 0 {
 			continue
 		}
 		g.Rules = append(g.Rules, ingress(p.nodePort))
 	}
-	slices.SortFunc(g.Rules, func(x, y tree.RuleMatch) int { return x.PortMin - y.PortMin })
+	slices.SortFunc(g.Rules, func(x, y neutron.RuleMatch) int { return x.PortMin - y.PortMin })
 	g.Rules = slices.Compact(g.Rules)
 	for _, node := range in.nodes {
 		if node[0] != '-' {
@@ -140,8 +140,8 @@ func (in *intent) group() *tree.DesiredSecurityGroup {
 	return g
 }
 
-func ingress(port int) tree.RuleMatch {
-	return tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: port, PortMax: port, RemotePrefix: "10.0.1.0/24"}
+func ingress(port int) neutron.RuleMatch {
+	return neutron.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: port, PortMax: port, RemotePrefix: "10.0.1.0/24"}
 }
 
 // nodes are the addresses of three nodes, each with its port.
@@ -151,9 +151,9 @@ var nodes = []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}
 func newCloudModel() *cloudModel {
 	w := &cloudModel{}
 	for _, node := range nodes {
-		w.ports = append(w.ports, tree.Port{ID: "port-" + node, Name: "node", PortSecurity: true, SecurityGroupIDs: []string{"default"}})
+		w.ports = append(w.ports, neutron.Port{ID: "port-" + node, Name: "node", PortSecurity: true, SecurityGroupIDs: []string{"default"}})
 	}
-	w.ports = append(w.ports, tree.Port{ID: "port-users", Name: "made-by-user", PortSecurity: true, SecurityGroupIDs: []string{}})
+	w.ports = append(w.ports, neutron.Port{ID: "port-users", Name: "made-by-user", PortSecurity: true, SecurityGroupIDs: []string{}})
 	green := owner.Cluster{Name: "blue", UID: "another"}
 	w.balancers = []tree.Balancer{{
 		ID: "lb-green", Name: green.BalancerName(web), Tags: []string{green.Tag(), green.BalancerName(web)}, Provisioning: tree.Active,
@@ -166,6 +166,6 @@ func newCloudModel() *cloudModel {
 		{ID: "fip-users", Address: "203.0.113.2", NetworkID: "public", Description: "mine"},
 		{ID: "fip-idle", Address: "203.0.113.3", NetworkID: "public", Description: green.FloatingIPDescription(web)},
 	}
-	w.groups = []tree.SecurityGroup{{ID: "default", Name: "default"}}
+	w.groups = []neutron.SecurityGroup{{ID: "default", Name: "default"}}
 	return w
 }

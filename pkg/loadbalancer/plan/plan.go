@@ -38,21 +38,23 @@ func (pl *planner) buildOrderedSteps() []step.Step {
 	first := pl.removeFromPreviousBalancers(pl.exposesInternalService)
 	last := pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !pl.exposesInternalService(b) && !pl.mustKeepPreviousBalancer(b) })
 	var removeFloatingIP, attachFloatingIP []step.Step
-	if pl.desired.FloatingIP == nil && !pl.shouldRecreateBalancer() {
+	if pl.desired.FloatingIP == nil {
 		removeFloatingIP = pl.planFloatingIP()
 	} else {
 		attachFloatingIP = pl.planFloatingIP()
 	}
-	if pl.needsNewBalancer() {
-		if pl.desired.ReplacementListeners != nil {
-			pl.desired.Balancer.Listeners = pl.desired.ReplacementListeners
-		}
+	if pl.balancer == nil {
 		// With ovn, the new VIP is open to all that the rules allow. But a previous load balancer may still need them.
 		create := slices.Concat(pl.updateSecurityGroupRules(), pl.createBalancer())
 		if len(pl.actual.Former) > 0 {
 			create = slices.Concat(pl.createBalancer(), pl.updateSecurityGroupRules())
 		}
-		return slices.Concat(first, removeFloatingIP, create, attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
+		meanwhile := slices.Concat(attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup())
+		if pl.desired.Capabilities.Provider == tree.OVN {
+			// The floating IP has to wait for the load balancer, but the security group does not.
+			meanwhile = slices.Concat(pl.ensureSecurityGroup(), attachFloatingIP, pl.updatePortDescription())
+		}
+		return slices.Concat(first, removeFloatingIP, create, meanwhile, pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
 	}
 	return slices.Concat(first, removeFloatingIP, pl.failoverIfNeeded(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateSecurityGroupRules(),
 		pl.ensureSecurityGroup(), pl.ensureListeners(), pl.deleteObsoleteChildren(), pl.pruneSecurityGroups(), attachFloatingIP, pl.updatePortDescription(), last)

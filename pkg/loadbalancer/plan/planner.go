@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/address"
 	"underlay/pkg/loadbalancer/tree"
@@ -20,6 +21,8 @@ type planner struct {
 	// At most one of these is set. The Service's load balancer is in deleting if Octavia is deleting it, and otherwise
 	// in balancer. A load balancer that is being deleted is tracked because its VIP port might still exist.
 	balancer, deletingBalancer *tree.Balancer
+	// replacesBalancer is true if the caller is going to delete balancer and put another one in its place.
+	replacesBalancer bool
 	// floatingIPDecision caches the result of decideFloatingIPActions. It is nil before the first call.
 	floatingIPDecision *address.Decision
 	// ownNames are the strings that identify this Service in Octavia tags and names:
@@ -74,9 +77,9 @@ func newPlanner(desired tree.Desired, actual tree.Actual) *planner {
 func (pl *planner) sortActualState() {
 	a := &pl.actual
 	a.FloatingIPs = slices.SortedFunc(slices.Values(a.FloatingIPs), func(x, y tree.FloatingIP) int { return cmp.Compare(x.ID, y.ID) })
-	a.SecurityGroups = slices.SortedFunc(slices.Values(a.SecurityGroups), func(x, y tree.SecurityGroup) int { return cmp.Compare(x.ID, y.ID) })
+	a.SecurityGroups = slices.SortedFunc(slices.Values(a.SecurityGroups), func(x, y neutron.SecurityGroup) int { return cmp.Compare(x.ID, y.ID) })
 	a.Ports = slices.Clone(a.Ports)
-	slices.SortFunc(a.Ports, func(x, y tree.Port) int { return cmp.Compare(x.ID, y.ID) })
+	slices.SortFunc(a.Ports, func(x, y neutron.Port) int { return cmp.Compare(x.ID, y.ID) })
 	a.Former = slices.SortedFunc(slices.Values(a.Former), func(x, y tree.Balancer) int { return cmp.Compare(x.ID, y.ID) })
 }
 
@@ -105,16 +108,6 @@ func (pl *planner) collectPools() {
 
 func isDefaultPool(l *tree.Listener, p *tree.Pool) bool { return l.Pool != nil && l.Pool.ID == p.ID }
 
-func (pl *planner) needsNewBalancer() bool { return pl.balancer == nil || pl.shouldRecreateBalancer() }
-
-// shouldRecreateBalancer reports whether the plan repairs a broken load balancer by deleting and recreating it instead
-// of by a failover.
-func (pl *planner) shouldRecreateBalancer() bool {
-	allowed := pl.desired.Recreate && !pl.desired.Gone
-	alone := pl.actual.Owned && len(pl.otherServices) == 0
-	return pl.balancerNeedsRepair() && allowed && alone
-}
-
 // balancerNeedsRepair reports whether the load balancer accepts no change until it is failed over or recreated.
 func (pl *planner) balancerNeedsRepair() bool {
 	return pl.balancer != nil && (pl.balancer.Provisioning == tree.Failed || pl.actual.Unresponsive)
@@ -123,7 +116,7 @@ func (pl *planner) balancerNeedsRepair() bool {
 // vipPortID returns the ID of the port to attach floating IPs to. If the load balancer has yet to be created, that is the
 // VIP port that the user created for it, or "" if Octavia will create the port.
 func (pl *planner) vipPortID() string {
-	if pl.needsNewBalancer() {
+	if pl.balancer == nil {
 		return pl.desired.Balancer.VIP.PortID
 	}
 	return pl.balancer.Public().PortID

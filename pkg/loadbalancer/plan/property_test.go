@@ -11,6 +11,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	_ "underlay/internal/testing/seeded"
@@ -23,7 +24,7 @@ func drawIntent(t *rapid.T, label string) *intent {
 	flip := rapid.Bool()
 	w := &intent{
 		service: web, external: flip.Draw(t, label+" external"), groups: flip.Draw(t, label+" groups"),
-		stepwise: flip.Draw(t, label+" stepwise"), recreate: flip.Draw(t, label+" recreate"),
+		stepwise: flip.Draw(t, label+" stepwise"),
 		serial:   rapid.IntRange(0, 3).Draw(t, label+" serial") == 0,
 		keep:     rapid.IntRange(0, 3).Draw(t, label+" keep") == 0,
 		provider: rapid.SampledFrom([]string{"amphora", tree.OVN}).Draw(t, label+" provider"),
@@ -241,8 +242,8 @@ func othersOf(w *cloudModel) *cloudModel {
 			others.addresses[i].PortID, others.addresses[i].FixedIP = "", ""
 		}
 	}
-	others.groups = slices.DeleteFunc(others.groups, func(g tree.SecurityGroup) bool { return g.Name == owner.SecurityGroupName(web) })
-	others.ports = slices.DeleteFunc(others.ports, func(p tree.Port) bool { return strings.HasPrefix(p.Name, "octavia-lb-") })
+	others.groups = slices.DeleteFunc(others.groups, func(g neutron.SecurityGroup) bool { return g.Name == owner.SecurityGroupName(web) })
+	others.ports = slices.DeleteFunc(others.ports, func(p neutron.Port) bool { return strings.HasPrefix(p.Name, "octavia-lb-") })
 	for i := range others.ports {
 		p := &others.ports[i]
 		p.Revision, p.Description = 0, ""

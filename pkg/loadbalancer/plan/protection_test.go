@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
@@ -63,8 +64,8 @@ func (in *planInput) external(b *tree.Balancer) {
 	in.desired.FloatingIP = &tree.DesiredFloatingIP{NetworkID: "public"}
 }
 
-func (in *planInput) group() *tree.SecurityGroup {
-	in.actual.SecurityGroups = []tree.SecurityGroup{{ID: "group", Name: owner.SecurityGroupName(web)}}
+func (in *planInput) group() *neutron.SecurityGroup {
+	in.actual.SecurityGroups = []neutron.SecurityGroup{{ID: "group", Name: owner.SecurityGroupName(web)}}
 	return &in.actual.SecurityGroups[0]
 }
 
@@ -78,8 +79,8 @@ func TestPlan_RemovesOnlyWhatIsObsolete(t *testing.T) {
 	ovnRule := func(in *planInput, description string) {
 		old := ingress(30080)
 		old.RemotePrefix = "198.51.100.0/24"
-		in.lb.Provider, in.desired.SecurityGroup = tree.OVN, &tree.DesiredSecurityGroup{Rules: []tree.RuleMatch{ingress(30080)}}
-		in.group().Rules = []tree.Rule{{RuleMatch: old, Description: description}}
+		in.lb.Provider, in.desired.SecurityGroup = tree.OVN, &tree.DesiredSecurityGroup{Rules: []neutron.RuleMatch{ingress(30080)}}
+		in.group().Rules = []neutron.GroupRule{{RuleMatch: old, Description: description}}
 		in.want.Pool.Members[0].Address = "10.0.0.2"
 	}
 	for name, tc := range map[string]struct {
@@ -96,7 +97,7 @@ func TestPlan_RemovesOnlyWhatIsObsolete(t *testing.T) {
 			in.lb.Name = "kube_service_red_shop_web"
 			in.lb.Tags = append(in.lb.Tags, in.lb.Name)
 		}, leaves},
-		"guest does not recreate": {func(in *planInput) { in.guest(); in.lb.Provisioning, in.desired.Recreate = tree.Failed, true }, "FailoverLoadBalancer"},
+		"guest fails over": {func(in *planInput) { in.guest(); in.lb.Provisioning = tree.Failed }, "FailoverLoadBalancer"},
 
 		"another Service's listener":        {func(in *planInput) { in.portTaken(); in.want.Settings.AllowedCIDRs = []string{"0.0.0.0/0"} }, ""},
 		"user's listener on a guest's port": {func(in *planInput) { in.guest(); in.have.Tags = []string{} }, ""},
@@ -286,7 +287,7 @@ func TestRunnable_BlocksUnsafeStep(t *testing.T) {
 		"certificate in use":                  {update, plan.DeleteCertificate{Ref: "used", Secret: "tls"}},
 		"last certificate that worked":        {update, plan.DeleteCertificate{Ref: "oldest", Secret: "tls"}},
 		"address, obsolete listener remains":  {plan.DeleteListener{Key: port81}, update, plan.AttachFloatingIP{}},
-		"address, port range remains open":    {plan.DeleteRule{Rule: tree.RuleMatch{PortMin: 30000, PortMax: 32767}}, plan.AttachFloatingIP{}},
+		"address, port range remains open":    {plan.DeleteRule{Rule: neutron.RuleMatch{PortMin: 30000, PortMax: 32767}}, plan.AttachFloatingIP{}},
 		"members, old balancer remains":       {plan.DeleteListener{ID: "lOld", Key: port80}, plan.SetMembers{Pool: plan.PoolRef{Key: port81}}},
 		"old balancer, new one is incomplete": {plan.CreatePool{Key: port81}, plan.DeleteLoadBalancer{ID: "old"}},
 		"listener, new pool is missing":       {plan.CreatePool{Key: port80}, plan.DeleteListener{ID: "l80", Key: port80}},
@@ -316,7 +317,7 @@ func TestPlan_DeletesUnusedPoolOfTakenPort(t *testing.T) {
 
 func TestPlan_SwapsSecurityGroupsInOneUpdate(t *testing.T) {
 	in := newPlanInput(func(in *planInput) {
-		in.actual.Ports = []tree.Port{{ID: "node", PortSecurity: true, SecurityGroupIDs: []string{in.group().ID}}}
+		in.actual.Ports = []neutron.Port{{ID: "node", PortSecurity: true, SecurityGroupIDs: []string{in.group().ID}}}
 		in.desired.SecurityGroup = &tree.DesiredSecurityGroup{Stateless: new(true), PortIDs: []string{"node"}}
 	})
 	if got := lists.Filter(plan.Plan(in.desired, in.actual), step.Is[plan.SetPortGroups]); len(got) != 1 {
@@ -333,15 +334,34 @@ func TestEssentials_NoMembersForExposedBalancer(t *testing.T) {
 }
 
 func TestPlan_DetachesFromUserPortOnlyForDeletedService(t *testing.T) {
-	for _, deleted := range []bool{false, true} {
+	in := newPlanInput(func(in *planInput) {
+		in.floatingIP(in.lb)
+		in.actual.Ports, in.desired.Balancer.VIP.PortID = []neutron.Port{{ID: in.lb.VIP.PortID, Name: "mine"}}, ""
+		in.lb.Provisioning = tree.Failed
+	})
+	if steps := plan.MarkFloatingIPs(in.desired, in.actual); slices.ContainsFunc(steps, step.Is[plan.DetachFloatingIP]) {
+		t.Errorf("before a replacement: got steps %q, want the address to stay attached", stepTypes(steps))
+	}
+	in.desired.Gone = true
+	steps := plan.Plan(in.desired, in.actual)
+	if !slices.ContainsFunc(steps, step.Is[plan.DetachFloatingIP]) || !slices.ContainsFunc(steps, step.Is[plan.DeleteFloatingIP]) {
+		t.Errorf("got steps %q, want the address detached and released", stepTypes(steps))
+	}
+}
+
+func TestMarkFloatingIPs_OnlyOnOwnBalancer(t *testing.T) {
+	for _, isGuest := range []bool{false, true} {
 		in := newPlanInput(func(in *planInput) {
-			in.floatingIP(in.lb)
-			in.actual.Ports, in.desired.Balancer.VIP.PortID = []tree.Port{{ID: in.lb.VIP.PortID, Name: "mine"}}, ""
-			in.lb.Provisioning, in.desired.Recreate, in.desired.Gone = tree.Failed, true, deleted
+			in.external(in.lb)
+			in.desired.Balancer.VIP.PortID = ""
+			in.actual.FloatingIPs[0].Description = "Floating IP for Kubernetes external service shop/web from cluster " + in.desired.Cluster.Name
+			if isGuest {
+				in.guest()
+			}
 		})
-		steps := plan.Plan(in.desired, in.actual)
-		if slices.ContainsFunc(steps, step.Is[plan.DetachFloatingIP]) != deleted || !slices.ContainsFunc(steps, step.Is[plan.DeleteFloatingIP]) {
-			t.Errorf("got steps %q, want the address released, and detached first: %t", stepTypes(steps), deleted)
+		steps := plan.MarkFloatingIPs(in.desired, in.actual)
+		if marked := slices.ContainsFunc(steps, step.Is[plan.DescribeFloatingIP]); marked == isGuest {
+			t.Errorf("guest %t: got steps %q", isGuest, stepTypes(steps))
 		}
 	}
 }

@@ -86,17 +86,8 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 // before replacing the load balancer. Without that description, a floating IP that another controller created can be
 // traced to the Service only while it is attached to the old load balancer.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
-	// Pretend that the load balancer is broken and will be recreated, because the planner marks floating IPs only
-	// before a deletion. If the Service shares or does not own the load balancer, this has no effect (see
-	// shouldRecreateBalancer).
-	desired.Recreate, actual.Unresponsive = true, true
-	return newPlanner(desired, actual).prepareFloatingIPsForDeletion()
-}
-
-// DeleteShared returns the step that deletes a shared load balancer in ERROR. next is the step that will recreate it.
-//
-// Deprecated: Create the new load balancer first, with CreateReplacement and Prepare.
-func DeleteShared(b *tree.Balancer, next CreateLoadBalancer) step.Step {
-	next.Desired = AtAddressesOf(next.Desired, b)
-	return DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true, For: &next, Why: "it is in ERROR, and is recreated for all its Services"}
+	pl := newPlanner(desired, actual)
+	// The floating IPs of a load balancer that the Service shares or does not own keep their descriptions.
+	pl.replacesBalancer = pl.balancer != nil && !desired.Gone && actual.Owned && len(pl.otherServices) == 0
+	return pl.prepareFloatingIPsForDeletion()
 }

@@ -13,6 +13,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/testing/skip"
 	"underlay/pkg/config"
@@ -37,11 +38,11 @@ type served struct {
 
 func addressOf(network, i int) string { return fmt.Sprintf("10.%d.%d.%d", network, i/250, i%250+1) }
 
-func serverPort(network, i int) tree.Port {
-	return tree.Port{
+func serverPort(network, i int) neutron.Port {
+	return neutron.Port{
 		ID: fmt.Sprintf("port-%d-%06d", network, i), NetworkID: "network", PortSecurity: true, SecurityGroupIDs: []string{"group"},
 		DeviceID: fmt.Sprintf("%08x-0000-4000-8000-%012x", i, network), DeviceOwner: "compute:nova",
-		FixedIPs: []tree.FixedIP{{SubnetID: "subnet", Address: addressOf(network, i)}},
+		FixedIPs: []neutron.FixedIP{{SubnetID: "subnet", Address: addressOf(network, i)}},
 	}
 }
 
@@ -66,12 +67,16 @@ func newServed(t testing.TB, s size) *served {
 	for i := range s.pods {
 		pods.Endpoints = append(pods.Endpoints, discovery.Endpoint{Addresses: []string{addressOf(244, i)}})
 	}
+	provider := "amphora"
+	if s.ports > 2 {
+		provider = "vendor" // an amphora takes only about 500 ports
+	}
 	w := &served{
 		input: spec.Input{
 			Service: service, Endpoints: []*discovery.EndpointSlice{pods}, PodRoutes: true, Cluster: owner.Cluster{Name: "blue", UID: "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"},
-			Config: config.LoadBalancer{LBProvider: "amphora", LBMethod: "ROUND_ROBIN", InternalLB: true, CreateMonitor: true, ManageSecurityGroups: true},
+			Config: config.LoadBalancer{LBProvider: provider, LBMethod: "ROUND_ROBIN", InternalLB: true, CreateMonitor: true, ManageSecurityGroups: true},
 		},
-		facts: spec.Facts{Version: tree.Version{Major: 2, Minor: 29}, Subnets: []tree.Subnet{{ID: "subnet", NetworkID: "network", CIDR: "10.0.0.0/15"}}},
+		facts: spec.Facts{Version: tree.Version{Major: 2, Minor: 29}, Subnets: []neutron.Subnet{{ID: "subnet", NetworkID: "network", CIDR: "10.0.0.0/15"}}},
 	}
 	for i := range s.nodes {
 		port, node := serverPort(0, i), &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("node-", i)}}
@@ -96,11 +101,11 @@ func (s *served) create(desired tree.Desired) {
 		l.ID, l.Pool.ID, l.Pool.MonitorID = fmt.Sprint("listener-", i), fmt.Sprint("pool-", i), fmt.Sprint("monitor-", i)
 		l.Pool.ListenerIDs = []string{l.ID}
 	}
-	group := tree.SecurityGroup{ID: "group", Name: desired.SecurityGroup.Name, Description: desired.SecurityGroup.Description}
+	group := neutron.SecurityGroup{ID: "group", Name: desired.SecurityGroup.Name, Description: desired.SecurityGroup.Description}
 	for i, match := range desired.SecurityGroup.Rules {
-		group.Rules = append(group.Rules, tree.Rule{ID: fmt.Sprint("rule-", i), RuleMatch: match, Description: desired.Cluster.Tag()})
+		group.Rules = append(group.Rules, neutron.GroupRule{ID: fmt.Sprint("rule-", i), RuleMatch: match, Description: desired.Cluster.Tag()})
 	}
-	s.facts.Balancer, s.actual.Balancer, s.actual.Owned, s.actual.SecurityGroups = &b, &b, true, []tree.SecurityGroup{group}
+	s.facts.Balancer, s.actual.Balancer, s.actual.Owned, s.actual.SecurityGroups = &b, &b, true, []neutron.SecurityGroup{group}
 }
 
 func (s *served) read(t testing.TB) spec.Intent {
@@ -160,7 +165,7 @@ func (s *served) listenersVanish() {
 // membersMove asks for the members in another subnet.
 func (s *served) membersMove() {
 	const subnet = "66666666-6666-4666-8666-666666666666"
-	s.facts.Subnets = append(s.facts.Subnets, tree.Subnet{ID: subnet, NetworkID: "network", CIDR: "10.2.0.0/16"})
+	s.facts.Subnets = append(s.facts.Subnets, neutron.Subnet{ID: subnet, NetworkID: "network", CIDR: "10.2.0.0/16"})
 	s.input.Service.Annotations[spec.Prefix+"member-subnet-id"] = subnet
 }
 

@@ -22,7 +22,7 @@ import (
 //	                           commas: proxy, monitor=TYPE, health=PORT,
 //	                           cidrs=CIDR, sticky; a node with "-" is drained
 //	> web is WORD…             external, internal, gone, back, keep, stepwise,
-//	                           serial, recreate, groups, address=A, shares=LB, at-most=N, ovn
+//	                           serial, groups, address=A, shares=LB, at-most=N, ovn
 //	> web plan, > web check    what is to do; what cannot be done
 //	> web apply [N]            do it, or only the first N steps
 //	> upstream                 all was made by openstack-cloud-controller-manager: no mark of ours is on it
@@ -122,8 +122,6 @@ func (in *intent) is(t *testing.T, word string) {
 		in.stepwise = true
 	case "serial":
 		in.serial = true
-	case "recreate":
-		in.recreate = true
 	case "groups":
 		in.groups = true
 	case "address":

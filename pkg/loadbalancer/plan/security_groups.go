@@ -18,15 +18,15 @@ import (
 // managedGroups are the security groups of one Service.
 type managedGroups struct {
 	// owned are all existing security groups that belong to the Service, including duplicates.
-	owned []*tree.SecurityGroup
+	owned []*neutron.SecurityGroup
 	// groupToKeep is the security group that stays in use. It is nil if none is desired, or no existing group is suitable.
-	groupToKeep *tree.SecurityGroup
+	groupToKeep *neutron.SecurityGroup
 	// desiredPortIDs contains the IDs of the Neutron ports that should have the security group.
 	desiredPortIDs sets.Set[string]
 }
 
 func (pl *planner) findManagedGroups() managedGroups {
-	m := managedGroups{owned: slices.DeleteFunc(lists.Pointers(pl.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !pl.ownsSecurityGroup(g) })}
+	m := managedGroups{owned: slices.DeleteFunc(lists.Pointers(pl.actual.SecurityGroups), func(g *neutron.SecurityGroup) bool { return !pl.ownsSecurityGroup(g) })}
 	intent := pl.desired.SecurityGroup
 	if intent == nil {
 		return m
@@ -64,24 +64,24 @@ func (pl *planner) updateSecurityGroupRules() []step.Step {
 
 // createMissingRules returns the steps that add the desired ingress rules to the group and, if it is stateless, the rules
 // for their replies.
-func (pl *planner) createMissingRules(group *tree.SecurityGroup) (steps []step.Step) {
-	create := func(rules []tree.RuleMatch, description string) {
+func (pl *planner) createMissingRules(group *neutron.SecurityGroup) (steps []step.Step) {
+	create := func(rules []neutron.RuleMatch, description string) {
 		missing := sets.New(rules...)
 		for _, r := range lists.Pointers(group.Rules) {
 			missing.Delete(r.RuleMatch, withExplicitRemote(r))
 		}
 		if len(missing) > 0 {
-			steps = append(steps, CreateRules{Group: GroupRef{ID: group.ID}, Description: description, Rules: slices.SortedFunc(maps.Keys(missing), tree.RuleMatch.Compare)})
+			steps = append(steps, CreateRules{Group: GroupRef{ID: group.ID}, Description: description, Rules: slices.SortedFunc(maps.Keys(missing), neutron.RuleMatch.Compare)})
 		}
 	}
 	create(pl.desired.SecurityGroup.Rules, pl.desired.Cluster.Tag())
-	create(pl.replyRules(group), tree.ReplyRuleDescription(pl.desired.Cluster))
+	create(replyRules(pl.desired.SecurityGroup, group), tree.ReplyRuleDescription(pl.desired.Cluster))
 	return steps
 }
 
 // withExplicitRemote returns what a rule matches, with a prefix for all addresses if it names no remote. Neutron rejects
 // each of the two forms as a duplicate of the other.
-func withExplicitRemote(r *tree.Rule) tree.RuleMatch {
+func withExplicitRemote(r *neutron.GroupRule) neutron.RuleMatch {
 	match := r.RuleMatch
 	if r.RemoteGroupID == "" && r.RemoteAddressGroupID == "" {
 		match.RemotePrefix = r.Remote().String()
@@ -94,11 +94,11 @@ func withExplicitRemote(r *tree.Rule) tree.RuleMatch {
 //
 // A rule cannot match a source port, so it has to allow every port from which a client may connect. TCP clients use
 // unprivileged ports. Many UDP clients, such as those of NTP and IKE, use privileged ones.
-func (pl *planner) replyRules(group *tree.SecurityGroup) []tree.RuleMatch {
+func replyRules(desired *tree.DesiredSecurityGroup, group *neutron.SecurityGroup) []neutron.RuleMatch {
 	if !group.Stateless {
 		return nil
 	}
-	return lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) tree.RuleMatch {
+	return lists.Map(desired.Rules, func(r neutron.RuleMatch) neutron.RuleMatch {
 		r.Direction, r.PortMin, r.PortMax = neutron.Egress, 0, 0
 		if r.Protocol == "tcp" {
 			r.PortMin, r.PortMax = 1024, 65535
@@ -107,9 +107,9 @@ func (pl *planner) replyRules(group *tree.SecurityGroup) []tree.RuleMatch {
 	})
 }
 
-// desiredRules returns all rules that the group should have.
-func (pl *planner) desiredRules(group *tree.SecurityGroup) []tree.RuleMatch {
-	return slices.Concat(pl.desired.SecurityGroup.Rules, pl.replyRules(group))
+// DesiredRules returns all rules that the group should have, including those for replies.
+func DesiredRules(desired *tree.DesiredSecurityGroup, group *neutron.SecurityGroup) []neutron.RuleMatch {
+	return slices.Concat(desired.Rules, replyRules(desired, group))
 }
 
 // ensureSecurityGroup returns the steps that let the load balancer reach the nodes. They create the security group with
@@ -123,14 +123,14 @@ func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	if groups.groupToKeep == nil {
 		stateless := ptr.Deref(intent.Stateless, false)
 		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: stateless})
-		steps = append(steps, pl.createMissingRules(&tree.SecurityGroup{Stateless: stateless})...)
+		steps = append(steps, pl.createMissingRules(&neutron.SecurityGroup{Stateless: stateless})...)
 	} else {
 		ref.ID = groups.groupToKeep.ID
 	}
 	for _, p := range lists.Pointers(pl.actual.Ports) {
 		if groups.mustBeAddedTo(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
-				Add: &ref, Remove: groups.groupsToRemoveFrom(p)})
+				Add: &ref, Remove: groups.groupsToRemoveFrom(p), BeforeJoining: pl.desired.Selection.Limited && ref.ID != ""})
 		}
 	}
 	return steps
@@ -138,7 +138,7 @@ func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 
 // mustBeAddedTo reports whether the managed security group has to be added to the port. A port without port security is
 // skipped, because it filters nothing and Neutron rejects security groups on it.
-func (m managedGroups) mustBeAddedTo(p *tree.Port) bool {
+func (m managedGroups) mustBeAddedTo(p *neutron.Port) bool {
 	has := m.groupToKeep != nil && portHasGroup(p, m.groupToKeep.ID)
 	return p.PortSecurity && m.desiredPortIDs.Has(p.ID) && !has
 }
@@ -146,24 +146,24 @@ func (m managedGroups) mustBeAddedTo(p *tree.Port) bool {
 // portHasGroup reports whether the port has the security group. A node's port has one group per Service, so the list
 // can be long. The cloud client sorts the list, so a binary search comes first; the linear scan covers a list that is
 // not sorted.
-func portHasGroup(p *tree.Port, groupID string) bool {
+func portHasGroup(p *neutron.Port, groupID string) bool {
 	_, found := slices.BinarySearch(p.SecurityGroupIDs, groupID)
 	return found || slices.Contains(p.SecurityGroupIDs, groupID)
 }
 
 // findGroup returns the security group with the ID, or nil. The list is sorted by ID except for recently written
 // groups, so a linear scan follows if the binary search finds nothing.
-func findGroup(all []*tree.SecurityGroup, id string) *tree.SecurityGroup {
-	if at, found := slices.BinarySearchFunc(all, id, func(g *tree.SecurityGroup, id string) int { return cmp.Compare(g.ID, id) }); found {
+func findGroup(all []*neutron.SecurityGroup, id string) *neutron.SecurityGroup {
+	if at, found := slices.BinarySearchFunc(all, id, func(g *neutron.SecurityGroup, id string) int { return cmp.Compare(g.ID, id) }); found {
 		return all[at]
 	}
-	return lists.Find(all, func(g *tree.SecurityGroup) bool { return g.ID == id })
+	return lists.Find(all, func(g *neutron.SecurityGroup) bool { return g.ID == id })
 }
 
 // pruneSecurityGroups returns the steps that remove the Service's security groups from ports that no longer need them,
 // delete obsolete and redundant rules, and then delete duplicate and unused groups.
 func (pl *planner) pruneSecurityGroups() []step.Step {
-	if pl.desired.SecurityGroup == nil && !pl.desired.Gone {
+	if pl.desired.SecurityGroup == nil && !pl.desired.Gone || pl.desired.Selection.PodsFirst {
 		return nil
 	}
 	var steps []step.Step
@@ -186,7 +186,7 @@ func (pl *planner) pruneSecurityGroups() []step.Step {
 }
 
 // groupsToRemoveFrom returns the IDs of the Service's security groups that have to be removed from the port.
-func (m managedGroups) groupsToRemoveFrom(p *tree.Port) []string {
+func (m managedGroups) groupsToRemoveFrom(p *neutron.Port) []string {
 	var remove []string
 	for _, g := range m.owned {
 		stays := m.groupToKeep != nil && g.ID == m.groupToKeep.ID && m.desiredPortIDs.Has(p.ID)
@@ -201,14 +201,14 @@ func (m managedGroups) groupsToRemoveFrom(p *tree.Port) []string {
 // added are preserved. The steps are in two lists:
 //   - sources deletes the rules for source ranges that the Service no longer allows (ovn provider only).
 //   - others deletes the remaining obsolete rules.
-func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, others []step.Step) {
-	ports := sets.New(lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
-	wanted := sets.New(pl.desiredRules(group)...)
-	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r tree.Rule) bool { return wanted.Has(r.RuleMatch) })
-	slices.SortFunc(rules, func(x, y tree.Rule) int { return cmp.Or(x.Compare(y.RuleMatch), cmp.Compare(x.ID, y.ID)) })
+func (pl *planner) deleteObsoleteRules(group *neutron.SecurityGroup) (sources, others []step.Step) {
+	ports := sets.New(lists.Map(pl.desired.SecurityGroup.Rules, func(r neutron.RuleMatch) int { return r.PortMin })...)
+	wanted := sets.New(DesiredRules(pl.desired.SecurityGroup, group)...)
+	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r neutron.GroupRule) bool { return wanted.Has(r.RuleMatch) })
+	slices.SortFunc(rules, func(x, y neutron.GroupRule) int { return cmp.Or(x.Compare(y.RuleMatch), cmp.Compare(x.ID, y.ID)) })
 	preservesClientIP := pl.desired.Capabilities.Provider == tree.OVN || pl.balancer != nil && pl.balancer.Provider == tree.OVN
 	for _, r := range rules {
-		ours := group.Manages(pl.desired.Cluster, &r)
+		ours := tree.IsManagedRule(pl.desired.Cluster, group, &r)
 		switch drop := (DeleteRule{ID: r.ID, Rule: r.RuleMatch}); {
 		case ours && preservesClientIP && ports.Has(r.PortMin):
 			sources = append(sources, drop)
@@ -221,12 +221,12 @@ func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, othe
 
 // securityGroupScore scores duplicate security groups to select the one to keep. The group on the most ports scores
 // highest, and the number of rules breaks ties.
-func (pl *planner) securityGroupScore(g *tree.SecurityGroup) int {
-	return len(g.Rules) + len(lists.Filter(pl.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
+func (pl *planner) securityGroupScore(g *neutron.SecurityGroup) int {
+	return len(g.Rules) + len(lists.Filter(pl.actual.Ports, func(p neutron.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
 }
 
 // ownsSecurityGroup reports whether the name or description of a security group identifies it as this Service's.
-func (pl *planner) ownsSecurityGroup(g *tree.SecurityGroup) bool {
+func (pl *planner) ownsSecurityGroup(g *neutron.SecurityGroup) bool {
 	uid := owner.DescribedCluster(g.Description)
 	return (uid == "" || uid == pl.desired.Cluster.UID) && g.Name == owner.SecurityGroupName(pl.desired.Service) ||
 		pl.desired.Cluster.CreatedSecurityGroup(pl.desired.Service, g.Description)
@@ -238,22 +238,22 @@ func (pl *planner) ownsSecurityGroup(g *tree.SecurityGroup) bool {
 //
 // If the ports differ in kind, the majority decides. The other ports cannot get the group, so MatchGroups removes them
 // from intent and returns their IDs in leftOut.
-func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*tree.SecurityGroup) (leftOut []string) {
+func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*neutron.SecurityGroup) (leftOut []string) {
 	ours := func(id string) bool {
-		return slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return g.ID == id })
+		return slices.ContainsFunc(actual.SecurityGroups, func(g neutron.SecurityGroup) bool { return g.ID == id })
 	}
 	// Consider only the ports that should have the managed group.
-	ports := slices.DeleteFunc(slices.Clone(actual.Ports), func(p tree.Port) bool {
+	ports := slices.DeleteFunc(slices.Clone(actual.Ports), func(p neutron.Port) bool {
 		_, wanted := slices.BinarySearch(intent.PortIDs, p.ID)
 		return !wanted || !p.PortSecurity
 	})
-	lacksGroup := func(p tree.Port) bool {
-		return !slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return portHasGroup(&p, g.ID) })
+	lacksGroup := func(p neutron.Port) bool {
+		return !slices.ContainsFunc(actual.SecurityGroups, func(g neutron.SecurityGroup) bool { return portHasGroup(&p, g.ID) })
 	}
 	if !slices.ContainsFunc(ports, lacksGroup) {
 		return nil
 	}
-	found := map[string]*tree.SecurityGroup{}
+	found := map[string]*neutron.SecurityGroup{}
 	portsByKind := map[bool][]string{} // The key is true for ports with stateless groups.
 	for _, p := range ports {
 		for _, id := range p.SecurityGroupIDs {

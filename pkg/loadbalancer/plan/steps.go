@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -40,10 +41,6 @@ type (
 	}
 	// DeleteLoadBalancer deletes a load balancer, including its child resources if Cascade is true.
 	DeleteLoadBalancer struct {
-		// For is the step that will recreate the load balancer, or nil. If the load balancer still serves traffic,
-		// package apply first tests whether Octavia accepts that request, and keeps the load balancer if not.
-		For *CreateLoadBalancer
-
 		ID, Label string
 		Cascade   bool
 		Why       string
@@ -165,12 +162,12 @@ type (
 	CreateRules struct {
 		Group       GroupRef
 		Description string
-		Rules       []tree.RuleMatch
+		Rules       []neutron.RuleMatch
 	}
 	// DeleteRule removes one rule.
 	DeleteRule struct {
 		ID   string
-		Rule tree.RuleMatch
+		Rule neutron.RuleMatch
 	}
 	// DeleteDefaultRule removes a rule that Neutron added to the security group when it created the group.
 	DeleteDefaultRule tree.DefaultRule
@@ -182,6 +179,8 @@ type (
 		GroupIDs []string // GroupIDs are the port's security groups as observed at Revision.
 		Add      *GroupRef
 		Remove   []string
+		// BeforeJoining is true if the port's node should become a member only after this step.
+		BeforeJoining bool
 	}
 	// DeleteSecurityGroup deletes a security group that no port uses any more.
 	DeleteSecurityGroup struct{ ID, Name string }

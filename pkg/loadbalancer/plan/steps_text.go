@@ -196,7 +196,7 @@ func (r GroupRef) String() string {
 }
 
 // formatRule returns a text such as "ingress IPv4 tcp/30080 from 10.0.0.0/24".
-func formatRule(r tree.RuleMatch) string {
+func formatRule(r neutron.RuleMatch) string {
 	text := r.Direction + " " + r.EtherType + " " + cmp.Or(r.Protocol, "any protocol")
 	switch {
 	case r.PortMin != 0 && r.PortMin == r.PortMax:

@@ -67,6 +67,8 @@ type Options struct {
 	// Members returns the members of a Service's load balancer with their statuses, by pool ID. It returns nil if the
 	// Service has no load balancer.
 	Members func(context.Context, *v1.Service) (map[string][]tree.Member, error)
+	// Omitted reports whether the Service's load balancer has no room for a pod, which then does not wait to become a member.
+	Omitted func(service *v1.Service, pod string) bool
 	// Config has the timing of health monitors.
 	Config config.LoadBalancer
 	// Changed is called for a Service whose members have to change. It must not block.
@@ -350,6 +352,9 @@ func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPo
 	}
 	age := time.Since(m.stableSince)
 	state := evaluateMembers(p.Name, ports, pools, age)
+	if state == missing && g.options.Omitted(service, p.Name) {
+		state = joined
+	}
 	if state == missing {
 		delete(g.memberships[p.UID], service.UID)
 	} else {

@@ -54,6 +54,7 @@ func inCluster(t *testing.T, test func(c *cluster), services ...*v1.Service) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, client: kubetest.NewAPI(), events: record.NewFakeRecorder(100), services: services, members: map[string][]tree.Member{}}
 		c.gates = New(Options{
+			Omitted:    func(*v1.Service, string) bool { return false },
 			Config:     config.LoadBalancer{MonitorDelay: 5 * time.Second, MonitorTimeout: 3 * time.Second, MonitorMaxRetriesDown: 3},
 			Kubernetes: c.client, Events: telemetry.NewDedupRecorder(c.events, time.Hour),
 			Endpoints: func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error) {

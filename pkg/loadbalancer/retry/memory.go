@@ -52,9 +52,6 @@ type Memory struct {
 	backoffs       map[string]*requestBackoff
 	childResources childResourceWatch
 	resets         map[tree.Key]tlsResets
-	// repair is the backoff for repairs of the load balancer. failedSince is when it was first observed in ERROR.
-	repair      backoff.Entry
-	failedSince time.Time
 }
 
 type requestBackoff struct {

@@ -3,7 +3,6 @@ package retry_test
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -131,57 +130,4 @@ func TestMemory_TLSProven(t *testing.T) {
 	if proven("old", tree.Failed) || !proven("old", tree.Active) || proven("new", tree.Failed) || !proven("old", tree.Failed) {
 		t.Error("want only those settings proven with which the listener was ACTIVE")
 	}
-}
-
-func TestRepairs_Choose(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var r retry.Repairs
-		var m retry.Memory
-		b := &tree.Balancer{Provider: "amphora"}
-		expect := func(after time.Duration, want string) {
-			t.Helper()
-			time.Sleep(after)
-			recreate, err := r.Choose(&m, b)
-			if got := fmt.Sprint(recreate, err); !strings.Contains(got, want) {
-				t.Errorf("got %q, want %q", got, want)
-			}
-		}
-		const failover, recreate = "false <nil>", "true <nil>"
-		expect(0, failover)
-		r.Attempted(&m, b, false, errors.New("no amphora"))
-		expect(4*time.Minute, "failed with: no amphora")
-		expect(time.Minute, recreate)
-		m.Hold("key", cloud.ErrInvalid, retry.Harmful)
-		r.Attempted(&m, b, false, nil)
-		if err := m.Held("key"); err != nil {
-			t.Errorf("after a repair a request is still held: %v", err)
-		}
-		expect(9*time.Minute, "retried with backoff")
-		r.Healthy(&retry.Memory{}, true)
-		expect(0, recreate) // Octavia works again
-		expect(6*time.Hour, failover)
-		r.Attempted(&m, b, true, cloud.ErrDenied)
-		expect(0, recreate)
-	})
-}
-
-func TestRepairs_OneTrialAtATime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var r retry.Repairs
-		var first, second, third retry.Memory
-		serving := &tree.Balancer{Operating: tree.Online}
-		allowed := func(m *retry.Memory) bool { return r.AllowRecreate(m, serving) == nil }
-		if !allowed(&first) || allowed(&second) || !allowed(&first) || r.AllowRecreate(&second, &tree.Balancer{Operating: tree.Offline}) != nil {
-			t.Error("want one trial, beside those that serve nothing")
-		}
-		if time.Sleep(2 * time.Hour); !allowed(&second) {
-			t.Error("no second trial after two hours")
-		}
-		if time.Sleep(3 * time.Hour); allowed(&third) {
-			t.Error("the wait has not doubled")
-		}
-		if r.Healthy(&second, true); !allowed(&first) || !allowed(&third) {
-			t.Error("want all recreated after a success")
-		}
-	})
 }

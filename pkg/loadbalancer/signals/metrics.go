@@ -82,11 +82,13 @@ func declareMetric(m telemetry.Metric) telemetry.Metric {
 }
 
 // Metrics lists all metrics of load balancers.
-func Metrics() []telemetry.Metric { return append(slices.Clone(declared), health.OutageMetric) }
+func Metrics() []telemetry.Metric {
+	return append(slices.Clone(declared), health.OutageMetric, health.NeverServedMetric)
+}
 
 // Register makes the metrics visible to the process's /metrics.
 var Register = sync.OnceFunc(func() {
-	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, groupsRepaired, orphansByKind, certificateExpiry, servicesNotReady, podsWaiting, health.OutageGauge)
+	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, groupsRepaired, orphansByKind, certificateExpiry, servicesNotReady, podsWaiting, addressChanged, health.OutageGauge, health.NeverServedGauge)
 })
 
 // Measure starts timing an operation. Call the returned function when the operation ends, to record its duration and

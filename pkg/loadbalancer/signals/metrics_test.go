@@ -3,7 +3,9 @@ package signals_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -73,4 +76,43 @@ func TestCounters(t *testing.T) {
 			t.Errorf("%s grew by %v, want %v", key, got, want)
 		}
 	}
+}
+
+// wantSeries checks all series of one metric, by their label values in the order of the label names.
+func wantSeries(t *testing.T, metric string, want map[string]float64) {
+	t.Helper()
+	got := map[string]float64{}
+	for key, value := range values(t) {
+		if labels, found := strings.CutPrefix(key, metric+" "); found {
+			got[labels] = value
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("%s: got %v, want %v", metric, got, want)
+	}
+}
+
+func TestSetNotReady_OneSeriesUntilReady(t *testing.T) {
+	signals.Register()
+	const metric = "underlay_service_not_ready"
+	web := owner.Service{Namespace: "shop", Name: "web"}
+	signals.SetNotReady(web, "", "NotReconciled")
+	wantSeries(t, metric, map[string]float64{"shop NotReconciled web": 1})
+	signals.SetNotReady(web, "NotReconciled", "Provisioning")
+	wantSeries(t, metric, map[string]float64{"shop Provisioning web": 1})
+	signals.SetNotReady(web, "Provisioning", "")
+	wantSeries(t, metric, nil)
+}
+
+func TestSetAddressChanges_ReplacesSeries(t *testing.T) {
+	signals.Register()
+	const metric = "underlay_service_address_changed"
+	web := owner.Service{Namespace: "shop", Name: "web"}
+	both := []stored.AddressChange{{Old: "192.0.2.1", New: "192.0.2.2"}, {Old: "fd00::1", New: "fd00::2"}}
+	signals.SetAddressChanges(web, nil, both)
+	wantSeries(t, metric, map[string]float64{"shop 192.0.2.2 192.0.2.1 web": 1, "shop fd00::2 fd00::1 web": 1})
+	signals.SetAddressChanges(web, both, both[1:])
+	wantSeries(t, metric, map[string]float64{"shop fd00::2 fd00::1 web": 1})
+	signals.SetAddressChanges(web, both[1:], nil)
+	wantSeries(t, metric, nil)
 }

@@ -106,9 +106,11 @@ func TestAdmitPorts_ExistingBalancer(t *testing.T) {
 			Protocol: tree.TCP, Port: 1030, Tags: []string{"kube_service_blue_shop_guest"}, Settings: tree.ListenerSettings{AllowedCIDRs: []string{"192.0.2.0/24"}},
 		})
 	})
-	poolOf81 := balancer(func(b *tree.Balancer) {
-		b.Pools = []tree.Pool{{Name: "pool_1_" + b.Name, Members: []tree.Member{{Target: tree.Target{Address: "10.0.0.11", Port: 30081}}}}}
-	})
+	poolOf81 := func(protocol tree.Protocol) exposureEdit {
+		return balancer(func(b *tree.Balancer) {
+			b.Pools = []tree.Pool{{Name: "pool_1_" + b.Name, Protocol: protocol, Members: []tree.Member{{Target: tree.Target{Address: "10.0.0.11", Port: 30081}}}}}
+		})
+	}
 	encrypted := balancer(func(b *tree.Balancer) {
 		b.Listeners[0].Protocol, b.Listeners[0].Pool = tree.HTTP, &tree.Pool{Protocol: tree.HTTP, Settings: tree.PoolSettings{TLSEnabled: new(true)}}
 	})
@@ -118,7 +120,8 @@ func TestAdmitPorts_ExistingBalancer(t *testing.T) {
 		want  string
 	}{
 		"all ports are refused":          {edits{ranges, withPorts(1030)}, appliesRanges},
-		"a pool shows a lost listener":   {edits{ovn, ranges, withPorts(80, 81), poolOf81}, ""},
+		"a pool shows a lost listener":   {edits{ovn, ranges, withPorts(80, 81), poolOf81(tree.TCP)}, ""},
+		"a pool of another protocol":     {edits{ovn, ranges, withPorts(80, 81), poolOf81(tree.HTTP)}, refusesSome},
 		"a port may open an own port":    {edits{ranges, withPorts(80, 1030), firstListenerAt1030}, refusesSome},
 		"a port may open a guest's port": {edits{withPorts(80, 81), guestAt1030}, refusesSome},
 		"a port would become public":     {edits{withAnnotations("source-range", "10.0.0.0/8"), withRecord(`{"protections":"internal"}`)}, frozen},
@@ -160,5 +163,30 @@ func TestAdmitPorts_RecreationAddsNoOpenIPv6Address(t *testing.T) {
 	e := newExposure((*exposure).ovn, (*exposure).internal, (*exposure).dual, (*exposure).ranges, (*exposure).publishVIP, withRecord(`{"clients-limited-by":"nodes, internal"}`))
 	if _, desired, _ := resolve(t, e.Input, e.facts); len(desired.Balancer.AdditionalVIPs) > 0 {
 		t.Errorf("got the addresses %v, want only the one that the Service had", desired.Balancer.VIPs())
+	}
+}
+
+func TestAdmitPorts_RecreationOfPublicServiceWithUnenforcedRanges(t *testing.T) {
+	hadIPv6 := func(e *exposure) {
+		e.Service.Status.LoadBalancer.Ingress = append(e.Service.Status.LoadBalancer.Ingress, v1.LoadBalancerIngress{IP: "2001:db8:7::6"})
+	}
+	hostname := func(e *exposure) {
+		e.Service.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{Hostname: "web.example.com"}}
+	}
+	for _, c := range []struct {
+		edit           exposureEdit
+		settings       string
+		additionalVIPs int
+	}{
+		{func(*exposure) {}, `{"clients-limited-by":"nodes"}`, 0},
+		{hadIPv6, `{"clients-limited-by":"nodes"}`, 1},
+		{hostname, `{"clients-limited-by":"nodes"}`, 0},
+		{hostname, `{"clients-limited-by":"nodes","global-ipv6":"public"}`, 1},
+	} {
+		e := newExposure((*exposure).ovn, (*exposure).dual, (*exposure).ranges, withStatus("203.0.113.4"), withRecord(c.settings), c.edit)
+		if _, desired, _ := resolve(t, e.Input, e.facts); len(desired.Balancer.AdditionalVIPs) != c.additionalVIPs {
+			t.Errorf("with the status %v and the settings %s: got the addresses %v, want %d additional ones",
+				e.Service.Status.LoadBalancer.Ingress, c.settings, desired.Balancer.VIPs(), c.additionalVIPs)
+		}
 	}
 }

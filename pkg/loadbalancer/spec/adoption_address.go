@@ -9,7 +9,6 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -24,8 +23,8 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 		intent.floating.address = setting[string]{}
 		intent.applied.IgnoredAddress.Set(requested.value)
 		intent.notices = slices.Clone(intent.notices)
-		intent.warn(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
-			requested.key, requested.value, current.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+requested.value))
+		intent.warn(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or see docs/how-to/move-to-underlay.md#addresses-after-a-migration to switch addresses",
+			requested.key, requested.value, current.Address)
 	} else if !differs && intent.lastApplied.IgnoredAddress.HasValue() {
 		intent.lastApplied.IgnoredAddress.Remove()
 	}

@@ -37,7 +37,8 @@ func TestAffinity_Pool(t *testing.T) {
 		"a timeout with UDP":           {udp: true, seconds: 60, want: "ROUND_ROBIN 60"},
 		"the timeout is changed":       {udp: true, seconds: 90, actual: pool("ROUND_ROBIN", "SOURCE_IP", 60), want: "ROUND_ROBIN 90"},
 		"the timeout is removed":       {udp: true, actual: pool("ROUND_ROBIN", "SOURCE_IP", 60), want: "ROUND_ROBIN 10800"},
-		"the pool has had none so far": {udp: true, seconds: 60, actual: pool("ROUND_ROBIN", "SOURCE_IP", 0), want: "ROUND_ROBIN 0", notice: "to None and back"},
+		"the pool has had none so far": {udp: true, seconds: 60, actual: pool("ROUND_ROBIN", "SOURCE_IP", 0), want: "ROUND_ROBIN 60"},
+		"the default timeout at rest":  {udp: true, actual: pool("ROUND_ROBIN", "SOURCE_IP", 0), want: "ROUND_ROBIN 0"},
 	} {
 		n, s := worker("n1", "10.0.0.11"), annotated(tt.annotations)
 		if tt.seconds == 0 {

@@ -132,6 +132,9 @@ func TestAnnotations_EachHasEffect(t *testing.T) {
 		if a.Written || a.Name == "load-balancer-id" || a.Name == "replace" { // the controller looks for these
 			continue
 		}
+		if a.Name == "max-member-nodes" { // it has no effect on one node
+			continue
+		}
 		sample, ok := samples[a.Name]
 		if !ok {
 			t.Errorf("%s is declared and has no sample here", a.Name)

@@ -54,7 +54,7 @@ var (
 	zone = balancerGroup.declare(Annotation{Name: "availability-zone", Kind: Text, MaxLength: maxTextLength, Default: "class, `availability-zone`", Upstream: true, Needs: "Octavia 2.14, not `ovn`",
 		Meaning: "Octavia availability zone. Applies only when the load balancer is created."})
 	replace = balancerGroup.declare(Annotation{Name: "replace", Kind: Text,
-		Meaning: "Each new value, such as a date, requests one [replacement of the load balancer](../how-to/replace-a-load-balancer.md) with the current provider, flavor and availability zone. " +
+		Meaning: "Each new value, such as a date, requests one [replacement of the load balancer](../how-to/update-a-load-balancer.md) with the current provider, flavor and availability zone. " +
 			"A Service with an internal or IPv6 address, or with `port-id`, is down while its load balancer is recreated."})
 	tags = balancerGroup.declare(Annotation{Name: "tags", Kind: List, Default: "class, `tags`", Needs: "Octavia 2.5",
 		Meaning: "Tags of the load balancer, in addition to the ownership tags. The prefixes `kube_service_` and `underlay_` are reserved."})

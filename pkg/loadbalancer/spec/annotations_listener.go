@@ -83,6 +83,9 @@ var (
 			"Clients can still move when members change. The affinity's `timeoutSeconds` applies only to amphora UDP and SCTP ports, where the default means 360 seconds."})
 	nodeSelector = poolGroup.declare(Annotation{Name: "node-selector", Kind: Labels, Default: "`node-selector`", Upstream: true,
 		Meaning: "Use only nodes that have all these labels, written as `name=value` or `name`. An empty value selects all nodes."})
+	maxMemberNodes = poolGroup.declare(Annotation{Name: "max-member-nodes", Kind: Int, Default: "`max-member-nodes`",
+		Meaning: "With `externalTrafficPolicy: Cluster`, the pools take new nodes only while they have fewer usable ones than this. 0 makes all nodes members. " +
+			"A lower value removes no member: the pools shrink as their nodes leave."})
 )
 
 var (

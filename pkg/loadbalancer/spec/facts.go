@@ -3,8 +3,10 @@ package spec
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
@@ -25,20 +27,20 @@ type Facts struct {
 	Exposed bool
 	// The caller must fill in those of the next four lists that Intent.Needs requires. The others can be nil, and
 	// settings are then not validated against them.
-	ExternalNetworks []tree.Network
+	ExternalNetworks []neutron.Network
 	// UsableNetworks has the IDs of the networks that the project owns, that are shared with it, or that are external.
 	UsableNetworks []string
-	Subnets        []tree.Subnet
-	Ports          []tree.Port
+	Subnets        []neutron.Subnet
+	Ports          []neutron.Port
 	// PortIndex is an index for lookups in Ports, which the caller can reuse for all Services. If it is nil, Resolve
 	// builds the index.
 	PortIndex *neutron.PortIndex
 	// Filters holds the security group rules that apply to Ports. It is nil if they are not needed or cannot be read.
-	Filters *tree.Filters
+	Filters *neutron.Filters
 	// NoSecurityGroups is true if Neutron has no security group API, and so filters no traffic.
 	NoSecurityGroups bool
 	// Groups are the security groups that the controller manages on the nodes for this Service.
-	Groups []tree.SecurityGroup
+	Groups []neutron.SecurityGroup
 	// Services lists all Services of the cluster.
 	Services []*v1.Service
 	// Certificates maps the name of each Secret in Intent.Secrets to its certificate.
@@ -49,6 +51,14 @@ type Facts struct {
 	Gateways Gateways
 	// LocalEndpoints is required if Intent.NeedsLocalEndpoints is true.
 	LocalEndpoints LocalEndpoints
+	// Previous are the load balancers that the Service is leaving for Balancer, or for a new one.
+	Previous []*tree.Balancer
+	// Search is what the health checks of Intent.MonitoredPools call for.
+	Search NodeSearch
+	// RefusedMembers has the addresses that Octavia has rejected as members of the Service.
+	RefusedMembers sets.Set[string]
+	// Now is the current time.
+	Now time.Time
 }
 
 // Gateways lists the external networks that a subnet's routers connect to.
@@ -109,19 +119,19 @@ func (intent Intent) needsSubnetToChooseNodeAddress() bool {
 }
 
 // subnet returns the subnet with the ID, or nil if it is not visible to the project.
-func (f Facts) subnet(id string) *tree.Subnet {
-	return lists.First(f.Subnets, func(s tree.Subnet) bool { return s.ID == id })
+func (f Facts) subnet(id string) *neutron.Subnet {
+	return lists.First(f.Subnets, func(s neutron.Subnet) bool { return s.ID == id })
 }
 
 // port returns the Neutron port with the ID, or nil if it is not visible to the project.
-func (f Facts) port(id string) *tree.Port {
+func (f Facts) port(id string) *neutron.Port {
 	return f.PortIndex.Port(id)
 }
 
 // subnetsIn returns the visible subnets of a network and IP family, sorted by ID.
-func (f Facts) subnetsIn(networkID string, family v1.IPFamily) []tree.Subnet {
-	all := lists.Filter(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID && s.IPv6 == (family == v1.IPv6Protocol) })
-	slices.SortFunc(all, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })
+func (f Facts) subnetsIn(networkID string, family v1.IPFamily) []neutron.Subnet {
+	all := lists.Filter(f.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == networkID && s.IPv6 == (family == v1.IPv6Protocol) })
+	slices.SortFunc(all, func(a, b neutron.Subnet) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
@@ -160,5 +170,5 @@ func (g Gateways) reachableNetworks(networks []string) []string {
 }
 
 func (f Facts) isExternalSubnet(subnetID string) bool {
-	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && slices.Contains(n.SubnetIDs, subnetID) })
+	return slices.ContainsFunc(f.ExternalNetworks, func(n neutron.Network) bool { return n.External && slices.Contains(n.SubnetIDs, subnetID) })
 }

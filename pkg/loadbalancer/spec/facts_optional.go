@@ -46,8 +46,8 @@ func (intent Intent) Checks(f Facts) Checks {
 }
 
 // mayNeedOwnIPv4Rule reports whether the subnet could have internal clients that the private ranges do not cover.
-func (f Facts) mayNeedOwnIPv4Rule(s tree.Subnet) bool {
-	return !s.IPv6 && !f.isExternalNetwork(s.NetworkID) && !neutron.Private(tree.ParseRange(s.CIDR))
+func (f Facts) mayNeedOwnIPv4Rule(s neutron.Subnet) bool {
+	return !s.IPv6 && !f.isExternalNetwork(s.NetworkID) && !neutron.Private(neutron.ParseRange(s.CIDR))
 }
 
 // needsPortsForMemberSubnets reports whether the configured member subnet might be wrong for some nodes. Their Neutron

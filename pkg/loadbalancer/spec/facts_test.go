@@ -6,8 +6,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // TestNeeds_OnlyUsed: a list that is not needed is not read.
@@ -53,7 +53,7 @@ func TestNeeds_OnlyUsed(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
 		full := cloud(in.Nodes...)
-		full.Ports = append(full.Ports, tree.Port{ID: id("7")})
+		full.Ports = append(full.Ports, neutron.Port{ID: id("7")})
 		less := full
 		if !c.want.Ports {
 			less.Ports = nil
@@ -86,7 +86,7 @@ func shown(t *testing.T, w spec.Intent, f spec.Facts) string {
 func TestExternalNetwork(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	f := cloud(n)
-	f.ExternalNetworks = []tree.Network{
+	f.ExternalNetworks = []neutron.Network{
 		{ID: id("9"), External: true, SubnetIDs: []string{"unseen"}}, {ID: publicNet, External: true, SubnetIDs: []string{publicV4}},
 		{ID: id("0"), SubnetIDs: []string{publicV4}}, {ID: id("3"), External: true}, {ID: id("8"), External: true, SubnetIDs: []string{"unseen"}},
 	}

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
@@ -60,7 +61,7 @@ func (r *resolver) wantsFloatingIP() bool {
 // isOnRequestedPublicNetwork reports whether a VIP in the subnet is already on the public network that the Service
 // requests. If the Service requests no particular network, any external network qualifies.
 func (r *resolver) isOnRequestedPublicNetwork(subnetID string) bool {
-	return r.floating.requestsSharedPublicNetwork(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool {
+	return r.floating.requestsSharedPublicNetwork(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n neutron.Network) bool {
 		wanted := cmp.Or(r.floating.network.value, n.ID) == n.ID
 		return wanted && n.External && slices.Contains(n.SubnetIDs, subnetID)
 	})
@@ -130,7 +131,7 @@ func (r *resolver) resolveFloatingIP() {
 // isAddressInVIPNetwork reports whether an address is in the network of the load balancer's IPv4 address.
 func (r *resolver) isAddressInVIPNetwork(address string) bool {
 	vipSubnet := r.facts.subnet(r.ipv4VIPSubnet())
-	return vipSubnet != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == vipSubnet.NetworkID && s.Contains(address) })
+	return vipSubnet != nil && slices.ContainsFunc(r.facts.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == vipSubnet.NetworkID && s.Contains(address) })
 }
 
 // chooseFloatingNetwork returns the ID of the network to allocate the floating IP from, or "". networks lists the
@@ -256,8 +257,8 @@ func (s subnetSelector) String() string {
 }
 
 // matchingSubnetIDs returns the IDs of the matching subnets, ordered by subnet name.
-func (s subnetSelector) matchingSubnetIDs(subnets []tree.Subnet) (ids []string) {
-	slices.SortStableFunc(subnets, func(a, b tree.Subnet) int { return cmp.Compare(a.Name, b.Name) })
+func (s subnetSelector) matchingSubnetIDs(subnets []neutron.Subnet) (ids []string) {
+	slices.SortStableFunc(subnets, func(a, b neutron.Subnet) int { return cmp.Compare(a.Name, b.Name) })
 	for _, subnet := range subnets {
 		if matchesNamePattern(s.name, subnet.Name) && matchesTagSelector(s.tags, subnet.Tags) {
 			ids = append(ids, subnet.ID)

@@ -35,11 +35,11 @@ func (r *resolver) mayHaveGlobalVIP() bool {
 	}
 	var known []netip.Prefix
 	for _, vip := range r.desired.Balancer.VIPs() {
-		known = append(known, tree.ParseRange(vip.Address))
+		known = append(known, neutron.ParseRange(vip.Address))
 		if subnet := r.facts.subnet(vip.SubnetID); subnet != nil {
-			known = append(known, tree.ParseRange(subnet.CIDR))
+			known = append(known, neutron.ParseRange(subnet.CIDR))
 		} else if port := r.facts.port(vip.PortID); port != nil && vip.Address == "" {
-			known = append(known, lists.Map(port.Addresses(), tree.ParseRange)...)
+			known = append(known, lists.Map(port.Addresses(), neutron.ParseRange)...)
 		}
 	}
 	known = prefixesOfFamily(known, v1.IPv6Protocol)
@@ -77,7 +77,7 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasSourceRanges:
 		return false
 	case len(listeners) == 0: // the load balancer no longer exists
-		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.publishedAddresses[v1.IPv6Protocol]))
+		return last.PredatesIPv6State() && GlobalIPv6(neutron.ParseRange(r.publishedAddresses[v1.IPv6Protocol]))
 	case !r.wasPublished():
 		return false // the Service became internal while its load balancer was being created
 	}
@@ -99,9 +99,9 @@ func (r *resolver) currentlyAllowsIPv6Internet() bool {
 
 func isNarrowerThanIPv6Internet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
 
-func (r *resolver) groupAllowsIPv6Internet(g tree.SecurityGroup) bool {
-	return slices.ContainsFunc(g.Rules, func(rule tree.Rule) bool {
-		return rule.Direction == neutron.Ingress && IPv6Internet(tree.ParseRange(rule.RemotePrefix)) && g.Manages(r.cluster, &rule)
+func (r *resolver) groupAllowsIPv6Internet(g neutron.SecurityGroup) bool {
+	return slices.ContainsFunc(g.Rules, func(rule neutron.GroupRule) bool {
+		return rule.Direction == neutron.Ingress && IPv6Internet(neutron.ParseRange(rule.RemotePrefix)) && tree.IsManagedRule(r.cluster, &g, &rule)
 	})
 }
 
@@ -118,7 +118,7 @@ func (r *resolver) restrictsIPv6() bool {
 // recordGlobalIPv6Access records who is allowed to connect to the load balancer's global IPv6 address, if it has one.
 // applied is the next value of the load-balancer-settings annotation.
 func (r *resolver) recordGlobalIPv6Access(applied *stored.Settings) {
-	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
+	global := func(vip tree.VIP) bool { return GlobalIPv6(neutron.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
 		return
 	}
@@ -167,9 +167,9 @@ func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
 		cidrs = append(cidrs, l.Settings.AllowedCIDRs...)
 	}
 	for _, g := range r.facts.Groups {
-		cidrs = append(cidrs, lists.Map(g.Rules, func(rule tree.Rule) string { return rule.RemotePrefix })...)
+		cidrs = append(cidrs, lists.Map(g.Rules, func(rule neutron.GroupRule) string { return rule.RemotePrefix })...)
 	}
-	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
+	return cidrsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
 }
 
 // findGlobalIPv6Leak checks whether internet clients can reach the global IPv6 address of an internal Service despite
@@ -219,14 +219,20 @@ func (r *resolver) findLeakInVIPSecurityGroups(family v1.IPFamily, ports []portI
 // wasReachableOverIPv6 reports whether the clients that can reach the global IPv6 address of an internal Service could
 // already do so.
 func (r *resolver) wasReachableOverIPv6() bool {
-	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != ""
+	// A host name in the status hides the address, but IPv6Clients is recorded only for a load balancer that has one.
+	hadAddressBehindHostname := r.publishedIngress.Hostname != "" && r.lastApplied.IPv6Clients.HasValue()
+	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != "" || hadAddressBehindHostname
 	return r.keepsPublicIPv6Access() || hadAddress && (r.allowsNoNewClients() || r.listenersCanRestrictClients() && r.hasIngress)
 }
 
-// withoutIPv6IfExposed drops IPv6 from an internal dual-stack Service if a new load balancer would open it to the IPv6
-// internet.
+// withoutIPv6IfExposed drops IPv6 from a dual-stack Service that is internal or has source ranges, if a new load balancer
+// would open it to the IPv6 internet.
 func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
-	if !intent.internal || len(intent.families) < 2 || f.Balancer != nil {
+	// A public Service keeps an IPv6 address that it has published. A host name in the status may stand for one.
+	mayHaveHadIPv6 := intent.publishedAddresses[v1.IPv6Protocol] != "" ||
+		intent.publishedIngress.Hostname != "" && !intent.lastApplied.RulesOutGlobalIPv6()
+	restricted := intent.internal || intent.hasSourceRanges && !mayHaveHadIPv6
+	if !restricted || len(intent.families) < 2 || f.Balancer != nil {
 		return intent
 	}
 	r := intent.newResolver(f)
@@ -241,7 +247,7 @@ func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
 	if found.certain && !r.wasReachableOverIPv6() && !r.config.AllowUnenforcedRanges {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
-		intent.warnAboutMissingIPFamily(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
+		intent.warnAboutMissingIPFamily(v1.IPv6Protocol, "there is no IPv6 address: a global address would be reachable by clients that the Service does not allow, because %s", found.cause)
 	}
 	return intent
 }

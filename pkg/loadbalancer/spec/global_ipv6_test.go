@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -44,7 +45,7 @@ func TestGlobalIPv6_KeepsPreviousAccess(t *testing.T) {
 			e.existing()
 			g := e.nodeGroup(from)
 			g.Rules[0].Description, g.Rules[0].EtherType = description, "IPv6"
-			e.facts.Groups = []tree.SecurityGroup{*g}
+			e.facts.Groups = []neutron.SecurityGroup{*g}
 		}
 	}
 	for name, tc := range map[string]struct {
@@ -104,8 +105,8 @@ func withOVNNodesOpenTo(cidr string) exposureEdit {
 
 func withVIPGroupOpenTo(cidr string) exposureEdit {
 	return func(e *exposure) {
-		g := &tree.SecurityGroup{ID: id("9"), Rules: []tree.Rule{{RuleMatch: tree.RuleMatch{Direction: "ingress", RemotePrefix: cidr}}}}
-		e.facts.Filters = tree.NewFilters([]*tree.SecurityGroup{g})
+		g := &neutron.SecurityGroup{ID: id("9"), Rules: []neutron.GroupRule{{RuleMatch: neutron.RuleMatch{Direction: "ingress", RemotePrefix: cidr}}}}
+		e.facts.Filters = neutron.NewFilters([]*neutron.SecurityGroup{g})
 		e.Service.Annotations[spec.Prefix+"vip-security-group-ids"] = g.ID
 	}
 }
@@ -117,7 +118,7 @@ func TestGlobalIPv6_AllowedClients(t *testing.T) {
 	vipInOther := func(e *exposure) { e.Service.Annotations[spec.Prefix+"subnet-id"] = id("8") }
 	networksUnknown := func(e *exposure) {
 		e.facts.UsableNetworks = nil
-		e.facts.Subnets = append(e.facts.Subnets, tree.Subnet{ID: id("8"), NetworkID: id("9"), CIDR: other, IPv6: true})
+		e.facts.Subnets = append(e.facts.Subnets, neutron.Subnet{ID: id("8"), NetworkID: id("9"), CIDR: other, IPv6: true})
 	}
 	for name, tc := range map[string]struct {
 		edits edits

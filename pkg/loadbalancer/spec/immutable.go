@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
@@ -121,14 +122,15 @@ func (r *resolver) adviceForImmutableSetting(name string) string {
 		return "which cannot be changed while Octavia is creating it; if the creation fails, the next attempt uses the current settings"
 	}
 	if r.canApplyByReplacingBalancer(name) {
-		return fixed + "request a replacement with a new value of the annotation " + Replace
+		return fixed + "request a replacement with a new value of the annotation " + Replace +
+			"; that closes open connections and can take the Service down for minutes, so first read docs/how-to/update-a-load-balancer.md#downtime"
 	}
 	return fixed + "create another Service, and move the clients to its address"
 }
 
 // AddressNotices returns warnings for floating IP settings that have no effect because the existing floating IP is
 // kept. It also warns if the Service is still public because the annotation that should make it internal is invalid.
-func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []tree.Subnet) []Notice {
+func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []neutron.Subnet) []Notice {
 	if public := intent.buildStillPublicWarning(actual); public != nil || len(intent.annotations.invalid.problemsFor(addressSettings)) > 0 {
 		return public
 	}

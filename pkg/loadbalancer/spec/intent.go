@@ -90,7 +90,10 @@ type Intent struct {
 	prometheus prometheusIntent
 	// poolKeys maps the generated pool name of each Service port to that port.
 	poolKeys map[string]tree.Key
-	// nodes are the nodes that become members. allNodes also has the nodes that the node selector does not match, and
+	// memberLimit is the number of usable nodes from which the pools take no more, or noMemberLimit.
+	// configuredMemberLimit is the limit that applies with externalTrafficPolicy=Cluster.
+	memberLimit, configuredMemberLimit int
+	// nodes are the nodes that can be members. allNodes also has the nodes that the node selector does not match, and
 	// is used to find the cluster's subnets.
 	nodes, allNodes []node
 	// noNodesReason tells the user why no node qualifies as a member. It is set only if nodes is empty.

@@ -69,7 +69,7 @@ func (r *resolver) publicIPv4Network() string {
 		if network := r.publicNetworkOf(vip); network != "" {
 			return network
 		}
-		if subnet != nil && neutron.PublicIPv4(tree.ParseRange(subnet.CIDR)) {
+		if subnet != nil && neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
 			return subnet.NetworkID
 		}
 	}
@@ -123,13 +123,13 @@ func (r *resolver) allowsIPv4Internet(p *portIntent) bool {
 		l := r.ownListener(p)
 		return l != nil && !rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(v1.IPv4Protocol)
 	}
-	return slices.ContainsFunc(r.managedRulesOf(p), func(rule tree.Rule) bool { return rule.Remote() == anyAddressPrefix[v1.IPv4Protocol] })
+	return slices.ContainsFunc(r.managedRulesOf(p), func(rule neutron.GroupRule) bool { return rule.Remote() == anyAddressPrefix[v1.IPv4Protocol] })
 }
 
 // managedRulesOf returns the rules of the Service's security groups that open the port's NodePort to a range of addresses.
-func (r *resolver) managedRulesOf(p *portIntent) (rules []tree.Rule) {
+func (r *resolver) managedRulesOf(p *portIntent) (rules []neutron.GroupRule) {
 	for _, g := range r.facts.Groups {
-		rules = append(rules, lists.Filter(g.Rules, func(rule tree.Rule) bool {
+		rules = append(rules, lists.Filter(g.Rules, func(rule neutron.GroupRule) bool {
 			ofPort := strings.EqualFold(rule.Protocol, string(p.key.Transport)) && rule.PortMin == int(p.port.NodePort)
 			return ofPort && rule.RemoteGroupID == "" && rule.RemoteAddressGroupID == ""
 		})...)
@@ -201,7 +201,7 @@ func (r *resolver) checkPublicIPv4VIP() {
 	}
 	warning := Notice{Reason: OnExternalNetwork, Message: fmt.Sprintf(
 		"the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; %s", network, advice)}
-	if subnet := r.facts.subnet(r.ipv4VIPSubnet()); !leak.certain || subnet != nil && !neutron.PublicIPv4(tree.ParseRange(subnet.CIDR)) {
+	if subnet := r.facts.subnet(r.ipv4VIPSubnet()); !leak.certain || subnet != nil && !neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
 		r.notices = append(r.notices, warning)
 		return
 	}
@@ -240,7 +240,7 @@ func (r *resolver) checksPublicNodePorts() bool {
 }
 
 func (n node) publicIPv4Address() string {
-	return cmp.Or(lists.Filter(n.addresses, func(address string) bool { return neutron.PublicIPv4(tree.ParseRange(address)) })...)
+	return cmp.Or(lists.Filter(n.addresses, func(address string) bool { return neutron.PublicIPv4(neutron.ParseRange(address)) })...)
 }
 
 // warnAboutPublicNodePorts warns if the internet can reach an internal Service at the public address of a member.

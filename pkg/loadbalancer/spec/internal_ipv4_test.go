@@ -5,8 +5,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 const privateClients = "[10.0.0.0/8 172.16.0.0/12 192.168.0.0/16]"
@@ -26,8 +26,8 @@ func TestInternalIPv4_Clients(t *testing.T) {
 	ovn, managed, published := (*exposure).ovn, (*exposure).managed, (*exposure).publishVIP
 	annotated := (*exposure).annotatedInternal
 	openRule := func(e *exposure) {
-		rule := tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080, RemotePrefix: "0.0.0.0/0"}
-		e.facts.Groups = []tree.SecurityGroup{{ID: "own", Rules: []tree.Rule{{RuleMatch: rule}}}}
+		rule := neutron.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080, RemotePrefix: "0.0.0.0/0"}
+		e.facts.Groups = []neutron.SecurityGroup{{ID: "own", Rules: []neutron.GroupRule{{RuleMatch: rule}}}}
 	}
 	for name, c := range map[string]struct {
 		edits edits

@@ -23,7 +23,7 @@ import (
 // the lists that follow it, an invalid value has wider effects.
 
 // SettingHeldBack is the event reason for a setting that is left unchanged because its annotation is invalid.
-var SettingHeldBack = declareWarning(telemetry.Event{Reason: "SettingHeldBack",
+var SettingHeldBack = declareWarning(telemetry.Event{Reason: "SettingHeldBack", Harm: telemetry.NoLoss,
 	Meaning: "An annotation has an invalid value, so its setting is not changed. A new port gets the value of the other ports, and a new load balancer gets the default. Other changes are applied, unless the annotation controls access.",
 	Advice:  "Correct or remove the annotation. The new value takes effect immediately, so check that the pods expect it, especially for `proxy-protocol`."})
 

@@ -17,6 +17,7 @@ func (r *resolver) resolveListeners() {
 	r.followsPods = builder.mayFollowPods()
 	builder.setAdoptedDescription()
 	builder.skipNewNodesIfSelectorInvalid()
+	builder.limitMemberNodes()
 	all := builder.preservedMetricsListeners()
 	for i := range r.ports {
 		if l := builder.buildListener(r.ports[i]); l != nil {
@@ -30,6 +31,7 @@ func (r *resolver) resolveListeners() {
 			r.reject("spec.ports", all[i].Key().String(), "is listed twice", "Octavia allows one listener per port and transport (TCP, UDP, SCTP); use another port")
 		}
 	}
+	builder.fitMembersIntoHeartbeat(all)
 	r.desired.Balancer.Listeners = all
 	if !r.oversized {
 		r.addTags()

@@ -32,7 +32,11 @@ type LocalEndpoints struct {
 
 // NeedsLocalEndpoints reports whether the caller must set Facts.LocalEndpoints before it calls Resolve.
 func (intent Intent) NeedsLocalEndpoints(f Facts) bool {
-	return intent.hasLocalPolicy() && intent.newResolver(f).newListenerBuilder().mayFollowPods()
+	if !intent.hasLocalPolicy() {
+		return false
+	}
+	builder := intent.newResolver(f).newListenerBuilder()
+	return builder.mayFollowPods() || builder.mayHaveBeenLimited() || builder.mayExceedHeartbeat()
 }
 
 func (intent *Intent) hasLocalPolicy() bool {

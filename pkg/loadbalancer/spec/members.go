@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -20,7 +21,7 @@ type backend struct {
 	// subnet is the member's subnet ID, or "" if it is unknown.
 	subnet string
 	// port is the node's Neutron port that has the address, or nil if it is not visible.
-	port *tree.Port
+	port *neutron.Port
 	// weight is 0 while the member is draining, and 1 otherwise.
 	weight int
 }
@@ -121,7 +122,7 @@ func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 //   - The subnet is external, and so usually has no route to the node.
 //   - The provider is ovn, which looks for a monitored member's port in the subnet's network
 //     (ovn_octavia_provider/helper.py, _get_member_lsp).
-func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
+func (r *resolver) isWrongMemberSubnet(subnetID string, port *neutron.Port) bool {
 	if !isPortOutsideSubnet(port, subnetID) {
 		return false
 	}
@@ -135,13 +136,13 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 // mayLackRouteToNode reports whether the member subnet might have no route to the node with the given Neutron port.
 // That is assumed if the subnet is shared and has public addresses, and the port is neither in that subnet nor on an
 // external network.
-func (r *resolver) mayLackRouteToNode(subnetID string, port *tree.Port) bool {
+func (r *resolver) mayLackRouteToNode(subnetID string, port *neutron.Port) bool {
 	return isPortOutsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
 
 // isPortOutsideSubnet reports whether a port is known to have no address in the subnet.
-func isPortOutsideSubnet(port *tree.Port, subnetID string) bool {
-	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
+func isPortOutsideSubnet(port *neutron.Port, subnetID string) bool {
+	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip neutron.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
 // canOverrideMemberSubnet reports whether new members are allowed to use their node's subnet in place of an unsuitable
@@ -211,7 +212,7 @@ func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 // memberSubnetForFamily returns the ID of the configured member subnet if it has the IP family, and "" otherwise.
 // chosen is the configured subnet, or nil if the project cannot see it. A subnet that is not visible is assumed to have
 // the Service's preferred family.
-func (r *resolver) memberSubnetForFamily(family v1.IPFamily, chosen *tree.Subnet) string {
+func (r *resolver) memberSubnetForFamily(family v1.IPFamily, chosen *neutron.Subnet) string {
 	if chosen == nil && family == r.families[0] || chosen != nil && chosen.IPv6 == (family == v1.IPv6Protocol) {
 		return r.configuredMemberSubnet()
 	}
@@ -253,13 +254,14 @@ func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.M
 	if p.usesPodMembers {
 		return r.podMembers(p, monitorPort)
 	}
-	members, families := make([]tree.Member, 0, len(r.backends)), r.memberFamilies(p)
+	members, families := make([]tree.Member, 0, min(len(r.backends), r.memberLimit)), r.memberFamilies(p)
 	for i := range r.backends {
 		m := &r.backends[i]
-		if !slices.Contains(families, m.family) || m.weight == 0 && !r.caps.Has(tree.Weights) {
+		cannotDrain := m.weight == 0 && !r.caps.Has(tree.Weights)
+		if !slices.Contains(families, m.family) || !r.isMemberNode(m.node) || cannotDrain {
 			continue
 		}
-		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.port.NodePort)}, Name: m.name, Weight: &m.weight, MonitorPort: monitorPort}
+		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.port.NodePort)}, Name: r.memberName(m.node), Weight: &m.weight, MonitorPort: monitorPort}
 		if kept, ok := r.preservedMemberSubnets[member.Target]; ok {
 			member.SubnetID = kept
 		} else if m.subnet != "" {

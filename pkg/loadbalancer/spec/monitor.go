@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -68,18 +67,6 @@ func (p *portIntent) buildHealthMonitor(caps tree.Capabilities) *tree.Monitor {
 func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 	m := p.monitor
 	return &tree.Monitor{Name: p.monitorName, Type: kind, Delay: &m.delay, Timeout: &m.timeout, MaxRetries: &m.retries, MaxRetriesDown: &m.retriesDown}
-}
-
-// tagBalancerIfUnmonitored adds owner.UnwatchedTag to a load balancer that another controller created, if a port with
-// externalTrafficPolicy=Local has no monitor. If Underlay is downgraded, the tag stops the older release from adding a
-// monitor.
-func (builder *listenerBuilder) tagBalancerIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
-	unmonitored := p.healthCheckNodePort != 0 && monitor == nil && p.monitor.enabled.key == ""
-	// Older releases of Underlay ignore the tag if manage-security-groups is enabled.
-	tagHasEffect := builder.caps.Has(tree.Tags) && !builder.config.ManageSecurityGroups
-	if builder.adopted && unmonitored && tagHasEffect {
-		builder.desired.Balancer.Tags = append(builder.desired.Balancer.Tags, owner.UnwatchedTag)
-	}
 }
 
 // warnAboutMissingMonitor warns if the requested monitor is unsupported, or if traffic might be lost because no monitor

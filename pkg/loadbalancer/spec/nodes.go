@@ -11,15 +11,16 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
 	"underlay/internal/nodestate"
 	"underlay/internal/text"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // node holds the properties of a Kubernetes node that are needed to make it a pool member.
 type node struct {
+	object   *v1.Node
 	name     string
 	identity nodeidentity.Identity
 	// addresses lists the node's IP addresses in canonical form, InternalIP addresses first.
@@ -67,6 +68,7 @@ func (intent *Intent) isWaitingForFirstNode() bool {
 func (intent *Intent) readNodes(s annotationScope, in Input) {
 	selector, usesPods := s.labels(nodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
 	withPods := nodesWithPods(in)
+	intent.memberLimit, intent.configuredMemberLimit = MemberLimit(in.Service, in.Config), s.readMemberLimit(in.Config)
 	intent.nodes, intent.allNodes = make([]node, 0, len(in.Nodes)), make([]node, 0, len(in.Nodes))
 	for _, n := range slices.SortedFunc(slices.Values(in.Nodes), func(a, b *v1.Node) int { return cmp.Compare(a.Name, b.Name) }) {
 		if Excluded(n) && !usesPods {
@@ -148,7 +150,7 @@ func matchesSelector(n *v1.Node, selector map[string]string) bool {
 }
 
 func newNode(n *v1.Node) node {
-	out := node{name: n.Name, identity: nodeidentity.Of(n), podCIDRs: n.Spec.PodCIDRs, drainingOrDown: Draining(n), initialized: isInitialized(n), notReady: nodestate.NotReady(n)}
+	out := node{object: n, name: n.Name, identity: nodeidentity.Of(n), podCIDRs: n.Spec.PodCIDRs, drainingOrDown: Draining(n), initialized: isInitialized(n), notReady: nodestate.NotReady(n)}
 	for _, kind := range []v1.NodeAddressType{v1.NodeInternalIP, v1.NodeExternalIP} {
 		for _, a := range n.Status.Addresses {
 			if a.Type == kind && familyOfAddress(a.Address) != "" {
@@ -165,7 +167,7 @@ func (n node) addressesOf(family v1.IPFamily) []string {
 
 // preferredAddress returns the node's first address of the IP family, or "". If subnet is not nil, an address in that
 // subnet is preferred.
-func (n node) preferredAddress(family v1.IPFamily, subnet *tree.Subnet) string {
+func (n node) preferredAddress(family v1.IPFamily, subnet *neutron.Subnet) string {
 	all := n.addressesOf(family)
 	if len(all) > 1 && subnet != nil {
 		all = append(lists.Filter(all, subnet.Contains), all...)
@@ -182,10 +184,7 @@ func Draining(n *v1.Node) bool {
 
 // Down reports whether a node's server is shut off or the node has the out-of-service taint. Such a node is drained
 // even if it has pods of a Service with externalTrafficPolicy=Local.
-func Down(n *v1.Node) bool { return nodestate.ShutDown(n) || OutOfService(n) }
-
-// OutOfService reports whether a node has the out-of-service taint.
-func OutOfService(n *v1.Node) bool { return nodestate.OutOfService(n) }
+func Down(n *v1.Node) bool { return nodestate.ShutDown(n) || nodestate.OutOfService(n) }
 
 // Excluded reports whether the node has the label that excludes it from all load balancers. A label with the value
 // "false" does not count. The service controller has the same rule (k8s.io/cloud-provider, controllers/service,

@@ -1,15 +1,17 @@
 package spec
 
 import (
+	"slices"
+
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
-	"underlay/pkg/loadbalancer/tree"
+	"underlay/internal/nodeidentity"
 )
 
 type portAndSubnet struct {
-	port   *tree.Port
+	port   *neutron.Port
 	subnet string
 }
 
@@ -23,7 +25,7 @@ func (f *Facts) findNodeNeutronPort(n node, address string) portAndSubnet {
 		switch {
 		case server == "" && !port.OfServer(), server != "" && port.DeviceID != server:
 		case found.port == nil, server != "" && port.ID < found.port.ID:
-			found = portAndSubnet{port, lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.Address == address }).SubnetID}
+			found = portAndSubnet{port, lists.First(port.FixedIPs, func(ip neutron.FixedIP) bool { return ip.Address == address }).SubnetID}
 		case server == "":
 			return portAndSubnet{}
 		}
@@ -32,7 +34,7 @@ func (f *Facts) findNodeNeutronPort(n node, address string) portAndSubnet {
 }
 
 // NodeSubnets maps each node address to its subnet IDs. It omits addresses whose Neutron port is not in ports.
-func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
+func NodeSubnets(all []*v1.Node, ports []neutron.Port) map[string][]string {
 	nodes := lists.Map(all, newNode)
 	facts := Facts{PortIndex: neutron.IndexPorts(ports)}
 	subnetsByAddress := map[string][]string{}
@@ -44,4 +46,22 @@ func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
 		}
 	}
 	return subnetsByAddress
+}
+
+// HasPortsOfNodes reports whether each internal address of the nodes that are not excluded has a port of the node's server.
+// An external address may be a floating IP, which is never a port's fixed IP.
+func HasPortsOfNodes(index *neutron.PortIndex, nodes []*v1.Node) bool {
+	for _, n := range nodes {
+		if Excluded(n) {
+			continue
+		}
+		server := nodeidentity.Of(n).Server(index.HasDevice)
+		ofNode := func(p *neutron.Port) bool { return p.DeviceID != "" && (server == "" || p.DeviceID == server) }
+		for _, a := range n.Status.Addresses {
+			if ip := canonicalIP(a.Address); a.Type == v1.NodeInternalIP && ip != "" && !slices.ContainsFunc(index.WithAddress(ip), ofNode) {
+				return false
+			}
+		}
+	}
+	return true
 }

@@ -164,3 +164,33 @@ func PodPorts(in Input) []PodPort {
 	}
 	return all
 }
+
+// WithoutStoppedPods updates the planned members of a port from newer EndpointSlices. It omits the pods that no longer
+// serve, and drains those that are now terminating, or omits them too if the provider has no weights. It adds no pod,
+// because a new member may need other steps first.
+//
+// The members are returned unchanged if they are nodes, or if none of them would be left to accept new connections.
+func (intent Intent) WithoutStoppedPods(key tree.Key, members []tree.Member, endpoints []*discovery.EndpointSlice, caps tree.Capabilities) []tree.Member {
+	port := lists.First(intent.ports, func(p portIntent) bool { return p.key == key && p.usesPodMembers })
+	if port == nil {
+		return members
+	}
+	weights := map[tree.Target]int{}
+	for _, pod := range normalizePods(podsByPort(endpoints)[port.port.Name]) {
+		weights[pod.Target] = pod.weight
+	}
+	var remaining []tree.Member
+	for _, m := range members {
+		switch weight, serves := weights[m.Target]; {
+		case weight > 0:
+			remaining = append(remaining, m)
+		case serves && caps.Has(tree.Weights):
+			m.Weight = new(0)
+			remaining = append(remaining, m)
+		}
+	}
+	if !slices.ContainsFunc(remaining, func(m tree.Member) bool { return ptr.Deref(m.Weight, 1) > 0 }) {
+		return members
+	}
+	return remaining
+}

@@ -31,7 +31,6 @@ func (builder *listenerBuilder) buildPool(p *portIntent) *tree.Pool {
 	builder.reuseAdoptedPool(p, pool)
 	builder.preserveMemberSettings(p, pool.Members, monitorPort)
 	builder.warnAboutMissingMonitor(p, pool)
-	builder.tagBalancerIfUnmonitored(p, monitor)
 	return pool
 }
 
@@ -105,7 +104,7 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	}
 	switch amphora := tree.IsAmphora(r.caps.Provider); {
 	case amphora && p.key.Transport != tree.TCP:
-		s.Persistence.Timeout = r.chooseAffinityTimeout(p, sticky)
+		s.Persistence.Timeout = r.chooseAffinityTimeout(sticky)
 		return
 	case amphora:
 		s.Method = new(r.chooseMethodForAffinity(p, *s.Method, sticky))
@@ -134,18 +133,12 @@ func (r *resolver) chooseMethodForAffinity(p *portIntent, chosen string, sticky 
 // chooseAffinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of
 // 360 seconds. sticky is the existing pool's settings if that pool already has affinity, or nil.
 //
-// No timeout is added to a pool that already has affinity without one. After a downgrade, an older Underlay release
-// would expect no timeout, and could not reconcile the pool because Octavia cannot remove a timeout.
+// Octavia cannot remove a timeout. So a pool that has one gets the Service's value even if that is the default.
 // Source: octavia/common/jinja/lvs/templates/macros.j2.
-func (r *resolver) chooseAffinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
-	switch {
-	case sticky != nil && sticky.Persistence.Timeout != 0:
-		return r.affinitySeconds
-	case r.affinitySeconds == defaultAffinitySeconds:
+func (r *resolver) chooseAffinityTimeout(sticky *tree.PoolSettings) int {
+	hasTimeout := sticky != nil && sticky.Persistence.Timeout != 0
+	if r.affinitySeconds == defaultAffinitySeconds && !hasTimeout {
 		return 0
-	case sticky == nil:
-		return r.affinitySeconds
 	}
-	r.addAdvice(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityTimeoutField, p.key)
-	return 0
+	return r.affinitySeconds
 }

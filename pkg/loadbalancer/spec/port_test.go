@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -13,15 +14,15 @@ import (
 // Service could not be created on such a port.
 func TestUserPort_OneAddress(t *testing.T) {
 	for name, tt := range map[string]struct {
-		port    []tree.FixedIP
+		port    []neutron.FixedIP
 		address string
 		ranges  []string
 	}{
 		"not seen":          {nil, "", []string{"0.0.0.0/0"}},
-		"IPv4":              {[]tree.FixedIP{{Address: "10.0.0.50"}}, "", []string{"0.0.0.0/0"}},
-		"IPv6":              {[]tree.FixedIP{{Address: "fd00::50"}}, "", []string{"::/0"}},
-		"both":              {[]tree.FixedIP{{Address: "fd00::50"}, {Address: "10.0.0.50"}}, "10.0.0.50", []string{"0.0.0.0/0"}},
-		"two of one family": {[]tree.FixedIP{{Address: "10.0.0.51"}, {Address: "10.0.0.50"}}, "10.0.0.51", []string{"0.0.0.0/0"}},
+		"IPv4":              {[]neutron.FixedIP{{Address: "10.0.0.50"}}, "", []string{"0.0.0.0/0"}},
+		"IPv6":              {[]neutron.FixedIP{{Address: "fd00::50"}}, "", []string{"::/0"}},
+		"both":              {[]neutron.FixedIP{{Address: "fd00::50"}, {Address: "10.0.0.50"}}, "10.0.0.50", []string{"0.0.0.0/0"}},
+		"two of one family": {[]neutron.FixedIP{{Address: "10.0.0.51"}, {Address: "10.0.0.50"}}, "10.0.0.51", []string{"0.0.0.0/0"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := worker("n1", "10.0.0.11", "fd00::11")
@@ -29,7 +30,7 @@ func TestUserPort_OneAddress(t *testing.T) {
 			in.Service.Spec.IPFamilies = []v1.IPFamily{v1.IPv4Protocol, v1.IPv6Protocol}
 			f := cloud(n)
 			if tt.port != nil {
-				f.Ports = append(f.Ports, tree.Port{ID: id("7"), FixedIPs: tt.port})
+				f.Ports = append(f.Ports, neutron.Port{ID: id("7"), FixedIPs: tt.port})
 			}
 			_, d, _ := resolve(t, in, f)
 			if want := (tree.VIP{PortID: id("7"), Address: tt.address}); d.Balancer.VIP != want {

@@ -6,9 +6,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 var byAnnotation, byClass, byConfig, byMember = id("a"), id("b"), id("c"), id("d")
@@ -72,7 +72,7 @@ func TestPrecedence_MemberSubnet(t *testing.T) {
 
 func TestPrecedence_FloatingNetwork(t *testing.T) {
 	type from struct{ network, id, name, tags string }
-	public := []tree.Subnet{
+	public := []neutron.Subnet{
 		{ID: id("7"), Name: "pub-a", NetworkID: publicNet, CIDR: "192.0.2.0/25", Tags: []string{"x"}},
 		{ID: id("8"), Name: "pub-b", NetworkID: publicNet, CIDR: "192.0.2.128/25", Tags: []string{"y"}},
 		{ID: id("9"), Name: "pub-six", NetworkID: publicNet, CIDR: "2001:db8::/64", IPv6: true},

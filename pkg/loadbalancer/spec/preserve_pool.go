@@ -79,8 +79,7 @@ func setWeight(m *tree.Member, weight int) {
 // undrainedWeight returns the weight of an existing member or, if it is draining, the weight that it had before.
 func (builder *listenerBuilder) undrainedWeight(m *tree.Member) int {
 	weight := cmp.Or(ptr.Deref(m.Weight, 1), m.DrainedFrom)
-	drainedByOlderRelease := weight == 0 && builder.lastApplied.PredatesAdoptedEntry()
-	if drainedByOlderRelease {
+	if builder.wasDrainedByV020(weight) {
 		return 1
 	}
 	return weight

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
@@ -213,8 +214,8 @@ func TestProperty_RangesKept(t *testing.T) {
 
 // isPublic reports whether a load balancer gets a floating IP, or a VIP outside the private ranges.
 func isPublic(desired tree.Desired, f spec.Facts) bool {
-	return desired.FloatingIP != nil || slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool {
+	return desired.FloatingIP != nil || slices.ContainsFunc(f.Subnets, func(s neutron.Subnet) bool {
 		hasVIP := slices.ContainsFunc(desired.Balancer.VIPs(), func(vip tree.VIP) bool { return vip.SubnetID == s.ID })
-		return hasVIP && !tree.ParseRange(s.CIDR).Addr().IsPrivate()
+		return hasVIP && !neutron.ParseRange(s.CIDR).Addr().IsPrivate()
 	})
 }

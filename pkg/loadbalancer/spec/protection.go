@@ -161,8 +161,9 @@ func (r *resolver) findServingPorts() map[string]bool {
 	if r.isReachable() {
 		builder := r.newListenerBuilder()
 		for _, p := range lists.Pointers(r.ports) {
-			// A pool without a listener shows that the listener was deleted.
-			if builder.existingByKey[p.key] != nil || len(builder.unattachedPools[int(p.port.NodePort)]) > 0 {
+			// A pool without a listener shows that the listener was deleted. A pool of another protocol may instead
+			// have been created for a listener with TLS that was never added.
+			if builder.existingByKey[p.key] != nil || builder.existingPool(p) != nil {
 				ports = append(ports, p.key.String())
 			}
 		}

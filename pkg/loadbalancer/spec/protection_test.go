@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -56,7 +57,7 @@ func TestRanges_RefusesNewExposure(t *testing.T) {
 		"internal, public VIP":                  {edits{(*exposure).internal, func(e *exposure) { e.Config.SubnetID = publicV4 }}, true},
 		"internal, global IPv6 VIP":             {edits{(*exposure).internal, (*exposure).dual, func(e *exposure) { e.Service.Spec.LoadBalancerSourceRanges = []string{"0.0.0.0/0"} }}, true},
 		"no port security":                      {edits{managed, func(e *exposure) { e.facts.Ports[0].PortSecurity = false }}, true},
-		"open group beside the managed one":     {edits{open, func(e *exposure) { e.facts.Groups = []tree.SecurityGroup{{ID: "own"}} }}, true},
+		"open group beside the managed one":     {edits{open, func(e *exposure) { e.facts.Groups = []neutron.SecurityGroup{{ID: "own"}} }}, true},
 		"rule that another Service will delete": {edits{groupOfService}, false},
 		"rule of a ClusterIP Service":           {edits{groupOfService, func(e *exposure) { e.facts.Services[0].Spec.Type = v1.ServiceTypeClusterIP }}, true},
 		"rule of a deleted Service":             {edits{groupOfService, func(e *exposure) { e.facts.Services[0] = web() }}, true},
@@ -219,7 +220,7 @@ func TestGlobalIPv6_InternalServiceStaysClosed(t *testing.T) {
 			e.managed()
 			e.ClusterCIDRs[1], e.Service.Spec.LoadBalancerSourceRanges = netip.MustParsePrefix("2000::/3"), []string{"2001:db8::/64"}
 		}, "[2001:db8::/64]"},
-		"open group is no longer managed": {func(e *exposure) { e.ovn(); e.facts.Groups = []tree.SecurityGroup{*e.nodeGroup("::/0")} }, "refused"},
+		"open group is no longer managed": {func(e *exposure) { e.ovn(); e.facts.Groups = []neutron.SecurityGroup{*e.nodeGroup("::/0")} }, "refused"},
 	} {
 		if got := newExposure((*exposure).internal, (*exposure).ipv6, tc.edit).outcome(t); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)

@@ -7,7 +7,6 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/internal/stored"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // Some clouds offer public addresses on a shared network without router:external. A load balancer on such a network is
@@ -27,15 +26,15 @@ func (f Facts) isSharedPublicSubnet(subnetID string) bool {
 
 // isSharedPublicNetwork reports whether the network has a subnet for which isSharedPublicSubnet is true.
 func (f Facts) isSharedPublicNetwork(networkID string) bool {
-	return slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID && f.isSharedPublicSubnet(s.ID) })
+	return slices.ContainsFunc(f.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == networkID && f.isSharedPublicSubnet(s.ID) })
 }
 
 // publicNetworks returns the external networks, and an entry for each shared subnet with public addresses.
-func (f Facts) publicNetworks() []tree.Network {
-	all := slices.DeleteFunc(slices.Clone(f.ExternalNetworks), func(n tree.Network) bool { return !n.External })
+func (f Facts) publicNetworks() []neutron.Network {
+	all := slices.DeleteFunc(slices.Clone(f.ExternalNetworks), func(n neutron.Network) bool { return !n.External })
 	for _, s := range f.Subnets {
 		if s.SharedPublic && !f.isExternalNetwork(s.NetworkID) {
-			all = append(all, tree.Network{ID: s.NetworkID, SubnetIDs: []string{s.ID}})
+			all = append(all, neutron.Network{ID: s.NetworkID, SubnetIDs: []string{s.ID}})
 		}
 	}
 	return all
@@ -49,14 +48,14 @@ func (i floatingIntent) requestsSharedPublicNetwork(f Facts, subnetID string) bo
 		return false
 	}
 	network := f.subnet(subnetID).NetworkID
-	return i.network.value == network || slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == network && s.Contains(i.address.value) })
+	return i.network.value == network || slices.ContainsFunc(f.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == network && s.Contains(i.address.value) })
 }
 
 // vipMayBePublic reports whether the IPv4 VIP is on a shared subnet with public addresses. If the subnets cannot be
 // read, it reports whether the VIP itself is a public address.
 func (r *resolver) vipMayBePublic() bool {
 	if b := r.facts.Balancer; b != nil && len(r.facts.Subnets) == 0 {
-		return neutron.PublicIPv4(tree.ParseRange(b.Public().Address))
+		return neutron.PublicIPv4(neutron.ParseRange(b.Public().Address))
 	}
 	return r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
 }

@@ -30,7 +30,7 @@ func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
 
 // rangesFromAllowedCIDRs converts the allowed CIDRs of a listener to source ranges.
 func rangesFromAllowedCIDRs(cidrs []string) rangesIntent {
-	return rangesIntent{value: lists.Map(cidrs, tree.ParseRange)}
+	return rangesIntent{value: lists.Map(cidrs, neutron.ParseRange)}
 }
 
 func (i rangesIntent) allowsIPv6Internet() bool {

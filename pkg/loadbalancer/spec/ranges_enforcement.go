@@ -209,7 +209,7 @@ func (r *resolver) isPubliclyReachable(family v1.IPFamily) bool {
 	}
 	routed := func(vip tree.VIP) bool {
 		subnet := r.facts.subnet(vip.SubnetID)
-		return subnet != nil && !subnet.IPv6 && !neutron.Unrouted(tree.ParseRange(subnet.CIDR))
+		return subnet != nil && !subnet.IPv6 && !neutron.Unrouted(neutron.ParseRange(subnet.CIDR))
 	}
 	return !r.internal || r.internalBehindFloatingIP || slices.ContainsFunc(r.desired.Balancer.VIPs(), routed)
 }
@@ -288,11 +288,13 @@ func (r *resolver) findLeakInRules(filter *neutron.Filter, flow neutron.Flow, is
 // count as a leak, because the reconcile of that Service deletes it if it is not needed.
 func (r *resolver) isManagedRule(rule *neutron.Rule) bool {
 	group := r.facts.Filters.Group(rule.GroupID)
-	managed := slices.ContainsFunc(group.Rules, func(listed tree.Rule) bool { return listed.ID == rule.ID && group.Manages(r.cluster, &listed) })
+	managed := slices.ContainsFunc(group.Rules, func(listed neutron.GroupRule) bool {
+		return listed.ID == rule.ID && tree.IsManagedRule(r.cluster, group, &listed)
+	})
 	if !managed || !r.config.ManageSecurityGroups {
 		return false
 	}
-	if slices.ContainsFunc(r.facts.Groups, func(own tree.SecurityGroup) bool { return own.ID == group.ID }) {
+	if slices.ContainsFunc(r.facts.Groups, func(own neutron.SecurityGroup) bool { return own.ID == group.ID }) {
 		return true
 	}
 	return strings.HasPrefix(group.Name, owner.SecurityGroupPrefix) && slices.ContainsFunc(r.facts.Services, func(s *v1.Service) bool {

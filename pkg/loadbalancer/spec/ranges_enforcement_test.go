@@ -11,6 +11,7 @@ import (
 	cloudproviderapi "k8s.io/cloud-provider/api"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -29,7 +30,7 @@ func newExposure(edits ...exposureEdit) *exposure {
 	e := &exposure{input(web(), n), cloud(n)}
 	e.Service.Spec.Ports = e.Service.Spec.Ports[:1]
 	e.facts.Subnets[1].CIDR = "2001:db8::/64"
-	e.facts.Ports[0].FixedIPs = append(e.facts.Ports[0].FixedIPs, tree.FixedIP{SubnetID: nodesV6, Address: "2001:db8::11"})
+	e.facts.Ports[0].FixedIPs = append(e.facts.Ports[0].FixedIPs, neutron.FixedIP{SubnetID: nodesV6, Address: "2001:db8::11"})
 	for _, edit := range edits {
 		edit(e)
 	}
@@ -46,10 +47,10 @@ func (e *exposure) dual() {
 }
 
 // nodeGroup gives the node one group with a rule for the NodePort.
-func (e *exposure) nodeGroup(from string) *tree.SecurityGroup {
-	g := &tree.SecurityGroup{ID: id("7"), Name: "nodes", Rules: []tree.Rule{{ID: "r", RuleMatch: tree.RuleMatch{Direction: "ingress", RemotePrefix: from, PortMin: 30080, PortMax: 30080}}}}
+func (e *exposure) nodeGroup(from string) *neutron.SecurityGroup {
+	g := &neutron.SecurityGroup{ID: id("7"), Name: "nodes", Rules: []neutron.GroupRule{{ID: "r", RuleMatch: neutron.RuleMatch{Direction: "ingress", RemotePrefix: from, PortMin: 30080, PortMax: 30080}}}}
 	e.facts.Ports[0].SecurityGroupIDs = []string{g.ID}
-	e.facts.Filters = tree.NewFilters([]*tree.SecurityGroup{g})
+	e.facts.Filters = neutron.NewFilters([]*neutron.SecurityGroup{g})
 	return g
 }
 
@@ -80,7 +81,7 @@ func (e *exposure) outcome(t *testing.T) string {
 	}
 	clients := d.Balancer.Listeners[0].Settings.AllowedCIDRs
 	if d.SecurityGroup != nil {
-		clients = lists.Map(d.SecurityGroup.Rules, func(r tree.RuleMatch) string { return r.RemotePrefix })
+		clients = lists.Map(d.SecurityGroup.Rules, func(r neutron.RuleMatch) string { return r.RemotePrefix })
 	}
 	return fmt.Sprint(reasons(notices), clients)
 }
@@ -99,9 +100,9 @@ func TestRanges_ByTheNodesGroups(t *testing.T) {
 		"an address group":              {func(e *exposure) { e.nodeGroup("0.0.0.0/0").Rules[0].RemoteAddressGroupID = "office" }, spec.SourceRangesNotEnforced + rules},
 		"an orphaned group":             {func(e *exposure) { e.nodeGroup("0.0.0.0/0").Name = owner.SecurityGroupPrefix + "gone" }, "refused"},
 		"no groups in the cloud":        {func(e *exposure) { e.facts.NoSecurityGroups = true }, "refused"},
-		"a group of another controller": {func(e *exposure) { e.facts.Groups = []tree.SecurityGroup{*e.nodeGroup("0.0.0.0/0")} }, rules},
+		"a group of another controller": {func(e *exposure) { e.facts.Groups = []neutron.SecurityGroup{*e.nodeGroup("0.0.0.0/0")} }, rules},
 		"adopted with these ranges": {func(e *exposure) {
-			e.facts.Groups = []tree.SecurityGroup{*e.nodeGroup("0.0.0.0/0")}
+			e.facts.Groups = []neutron.SecurityGroup{*e.nodeGroup("0.0.0.0/0")}
 			e.existing()
 			e.facts.Balancer.Description = "Kubernetes external service shop/web from cluster blue"
 		}, "[192.0.2.0/24]"},
@@ -163,7 +164,7 @@ func TestGlobalIPv6_Outcomes(t *testing.T) {
 		"unreadable networks": {[]exposureEdit{(*exposure).existing, func(e *exposure) {
 			e.Settings = `{"global-ipv6":"confined"}`
 			e.facts.UsableNetworks = nil
-			e.facts.Subnets = append(e.facts.Subnets, tree.Subnet{ID: id("8"), NetworkID: id("9"), CIDR: "2001:db8:9::/64", IPv6: true})
+			e.facts.Subnets = append(e.facts.Subnets, neutron.Subnet{ID: id("8"), NetworkID: id("9"), CIDR: "2001:db8:9::/64", IPv6: true})
 			e.facts.Balancer.Listeners[0].Settings.AllowedCIDRs = []string{"2001:db8:9::/64"}
 		}}, "[0.0.0.0/0 2001:db8::/64 2001:db8:9::/64 fc00::/7]"},
 	} {

@@ -16,16 +16,16 @@ func prefixesOfFamily(all []netip.Prefix, family v1.IPFamily) []netip.Prefix {
 	return lists.Filter(all, func(p netip.Prefix) bool { return p.IsValid() && familyOf(p.Addr()) == family })
 }
 
-func cidrsOf(subnets []tree.Subnet) []netip.Prefix {
-	return lists.Map(subnets, func(s tree.Subnet) netip.Prefix { return tree.ParseRange(s.CIDR) })
+func cidrsOf(subnets []neutron.Subnet) []netip.Prefix {
+	return lists.Map(subnets, func(s neutron.Subnet) netip.Prefix { return neutron.ParseRange(s.CIDR) })
 }
 
 func (f Facts) isExternalNetwork(id string) bool {
-	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == id })
+	return slices.ContainsFunc(f.ExternalNetworks, func(n neutron.Network) bool { return n.External && n.ID == id })
 }
 
 func (f Facts) externalSubnetCIDRs() []netip.Prefix {
-	return cidrsOf(lists.Filter(f.Subnets, func(s tree.Subnet) bool { return f.isExternalNetwork(s.NetworkID) }))
+	return cidrsOf(lists.Filter(f.Subnets, func(s neutron.Subnet) bool { return f.isExternalNetwork(s.NetworkID) }))
 }
 
 // internalClientRanges returns the CIDRs of the clients within the project: its non-external subnets and the pods.
@@ -36,7 +36,7 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 	if b := r.facts.Balancer; b != nil {
 		networks.Insert(b.VIP.NetworkID)
 	}
-	internal := cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool {
+	internal := cidrsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool {
 		used := networks.Has(s.NetworkID) || s.ID == r.vip.memberSubnet
 		return used && !r.facts.isExternalNetwork(s.NetworkID)
 	}))
@@ -53,7 +53,7 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 // internalClientsWithVIPAndNodes returns internalClientRanges with the subnets of the VIP and of the nodes, which count
 // even on an external network. wasRestricted is true if the Service's rules already allow only these clients.
 func (r *resolver) internalClientsWithVIPAndNodes(family v1.IPFamily, wasRestricted bool) []netip.Prefix {
-	hasVIPOrNode := func(s tree.Subnet) bool {
+	hasVIPOrNode := func(s neutron.Subnet) bool {
 		// A node's further IPv4 addresses can be floating IPs, whose subnet has other projects but none of the cluster's ports.
 		hasNode := slices.ContainsFunc(r.allNodes, func(n node) bool { return s.Contains(n.preferredAddress(family, nil)) })
 		return s.ID == r.desiredVIPSubnetID(family) || hasNode || s.IPv6 && r.subnetHasNodeAddress(s)
@@ -80,7 +80,7 @@ func (r *resolver) podRangesOutsideClusterCIDR() []netip.Prefix {
 	known := r.internalClusterCIDRs()
 	var stray, merged []netip.Prefix
 	for _, n := range r.allNodes {
-		for _, p := range lists.Map(n.podCIDRs, tree.ParseRange) {
+		for _, p := range lists.Map(n.podCIDRs, neutron.ParseRange) {
 			if p.Bits() > 0 && !neutron.Covered(p, known) {
 				stray = append(stray, p)
 			}
@@ -110,7 +110,7 @@ func (r *resolver) clusterAddresses() *neutron.Inside {
 			in.AddPairs(m.port)
 		}
 	}
-	in.Subnets = cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return subnets.Has(s.ID) || r.subnetHasNodeAddress(s) }))
+	in.Subnets = cidrsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return subnets.Has(s.ID) || r.subnetHasNodeAddress(s) }))
 	return in
 }
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
@@ -38,7 +39,7 @@ func (r *resolver) resolveSecurityGroup() {
 		}
 		allow := func(transport tree.Protocol, port int, sources []netip.Prefix) {
 			for _, source := range sources {
-				desired.Rules = append(desired.Rules, tree.RuleMatch{
+				desired.Rules = append(desired.Rules, neutron.RuleMatch{
 					Direction: "ingress", EtherType: string(family), Protocol: strings.ToLower(string(transport)),
 					PortMin: port, PortMax: port, RemotePrefix: source.String(),
 				})
@@ -62,32 +63,50 @@ func (r *resolver) resolveSecurityGroup() {
 			}
 		}
 	}
-	slices.SortFunc(desired.Rules, tree.RuleMatch.Compare)
+	slices.SortFunc(desired.Rules, neutron.RuleMatch.Compare)
 	desired.Rules = slices.Compact(desired.Rules)
-	for _, port := range r.memberNeutronPorts(families) {
-		if port != nil && port.PortSecurity {
-			desired.PortIDs = append(desired.PortIDs, port.ID)
-		}
+	members, others := r.nodeNeutronPorts(families)
+	desired.PortIDs = filteredPortIDs(members)
+	if slices.ContainsFunc(lists.Pointers(r.facts.Groups), r.hasUnmanagedRule) {
+		desired.OtherPortIDs = filteredPortIDs(others)
 	}
-	desired.PortIDs = lists.Unique(desired.PortIDs)
 }
 
-// memberNeutronPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a warning
-// reports such nodes. If pods are members, the ports of all nodes are included, because a pod can run on any node.
-func (r *resolver) memberNeutronPorts(families []v1.IPFamily) (ports []*tree.Port) {
+// filteredPortIDs returns the sorted IDs of the ports that are known and have port security.
+func filteredPortIDs(ports []*neutron.Port) (ids []string) {
+	for _, port := range ports {
+		if port != nil && port.PortSecurity {
+			ids = append(ids, port.ID)
+		}
+	}
+	return lists.Unique(ids)
+}
+
+func (r *resolver) hasUnmanagedRule(group *neutron.SecurityGroup) bool {
+	return slices.ContainsFunc(group.Rules, func(rule neutron.GroupRule) bool { return !tree.IsManagedRule(r.cluster, group, &rule) })
+}
+
+// nodeNeutronPorts returns the Neutron ports of the member nodes, and those of the nodes that the Service's limit leaves
+// out. An entry is nil if the port is unknown, and a warning reports such members. If pods are members, all nodes count as
+// members, because a pod can run on any node.
+func (r *resolver) nodeNeutronPorts(families []v1.IPFamily) (members, others []*neutron.Port) {
 	if r.hasPodMembers() {
 		for _, n := range r.allNodes {
 			for _, address := range n.addresses {
 				if slices.Contains(families, familyOfAddress(address)) {
-					ports = append(ports, r.facts.findNodeNeutronPort(n, address).port)
+					members = append(members, r.facts.findNodeNeutronPort(n, address).port)
 				}
 			}
 		}
 	}
 	var unknown []string
 	for _, m := range r.backends {
-		if slices.Contains(families, m.family) {
-			ports = append(ports, m.port)
+		switch {
+		case !slices.Contains(families, m.family):
+		case !r.isMemberNode(m.node):
+			others = append(others, m.port)
+		default:
+			members = append(members, m.port)
 			if m.port == nil && m.initialized && !m.drainingOrDown {
 				unknown = append(unknown, m.name)
 			}
@@ -97,7 +116,7 @@ func (r *resolver) memberNeutronPorts(families []v1.IPFamily) (ports []*tree.Por
 		r.addAdvice(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their addresses do not match exactly one port: %s, …",
 			len(unknown), len(r.nodes), unknown[0])
 	}
-	return ports
+	return members, others
 }
 
 // memberSubnets returns the subnet IDs of the desired members, which can differ from the subnets of the nodes. Pod
@@ -154,9 +173,9 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 // not list, such as the pod CIDR. It is false only if another controller created the group from the source ranges, and
 // the group has no rule for that source yet.
 func (r *resolver) shouldAllowUnlistedSource(source netip.Prefix) bool {
-	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
+	adopted := lists.Find(lists.Pointers(r.facts.Groups), tree.IsAdoptedGroup)
 	if adopted == nil || !r.manualSettings.HasServiceWideValue(stored.NoImplicitSources) {
 		return true
 	}
-	return slices.ContainsFunc(adopted.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })
+	return slices.ContainsFunc(adopted.Rules, func(rule neutron.GroupRule) bool { return rule.RemotePrefix == source.String() })
 }

@@ -4,7 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/internal/nodeidentity/identitytest"
+	"underlay/internal/neutron"
+	"underlay/internal/testing/identitytest"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -58,11 +59,11 @@ func TestGroup_ReplacedServer(t *testing.T) {
 // Nodes and routes find the same servers for the same Nodes.
 func TestWhichServer(t *testing.T) {
 	want := map[string]string{}
-	var ports []tree.Port
+	var ports []neutron.Port
 	for _, s := range identitytest.Servers {
 		want[s.ID] = s.Port
-		ports = append(ports, tree.Port{
-			ID: s.Port, DeviceID: s.ID, DeviceOwner: "compute:nova", PortSecurity: true, FixedIPs: []tree.FixedIP{{SubnetID: nodesV4, Address: s.Address}},
+		ports = append(ports, neutron.Port{
+			ID: s.Port, DeviceID: s.ID, DeviceOwner: "compute:nova", PortSecurity: true, FixedIPs: []neutron.FixedIP{{SubnetID: nodesV4, Address: s.Address}},
 		})
 	}
 	for _, c := range identitytest.Cases {

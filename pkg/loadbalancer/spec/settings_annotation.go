@@ -77,7 +77,7 @@ const manageGroupsKey = "manage-security-groups"
 func (intent *Intent) warnAboutLeftoverSecurityGroup() {
 	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
 		intent.warn(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
-			"to remove it earlier, allow the load balancer in the nodes' own groups, then remove the group from their ports and delete it", manageGroupsKey, owner.SecurityGroupName(intent.service))
+			"to remove it earlier, see docs/reference/events.md#securitygroupstays", manageGroupsKey, owner.SecurityGroupName(intent.service))
 	}
 }
 

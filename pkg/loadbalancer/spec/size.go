@@ -12,7 +12,7 @@ import (
 )
 
 // These limits prevent one Service from exhausting the controller's memory. Each port has its own copy of the members,
-// the source ranges and some other lists. docs/how-to/replace-a-load-balancer.md#limitations documents the limits.
+// the source ranges and some other lists. docs/how-to/update-a-load-balancer.md#limitations documents the limits.
 const (
 	maxPorts     = 10_000
 	maxListItems = 250_000 // list items, such as source ranges and tags, summed over all ports
@@ -64,9 +64,10 @@ func (r *reader) checkNodeMemberCount(intent *Intent) {
 			ports++
 		}
 	}
-	if members := ports * len(intent.nodes); members > maxMembers {
+	nodes := min(len(intent.nodes), intent.memberLimit)
+	if members := ports * nodes; members > maxMembers {
 		r.rejectOversized("choose fewer nodes with "+nodeSelector+", or split it into several Services",
-			"%d ports with %d nodes each result in %d members, and the limit is %d", ports, len(intent.nodes), members, maxMembers)
+			"%d ports with %d nodes each result in %d members, and the limit is %d", ports, nodes, members, maxMembers)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
@@ -207,7 +208,7 @@ func (r *resolver) liftsProtection(p *portIntent) bool {
 	restricted := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(r.vipFamilies...)
 	if r.managedGroupEnforcesRanges() {
 		rules := r.managedRulesOf(p)
-		restricted = len(rules) > 0 && !slices.ContainsFunc(rules, func(rule tree.Rule) bool { return rule.Remote().Bits() == 0 })
+		restricted = len(rules) > 0 && !slices.ContainsFunc(rules, func(rule neutron.GroupRule) bool { return rule.Remote().Bits() == 0 })
 	}
 	return restricted && !r.restrictsClients(p) && !r.ipv4Restriction.appliesTo(p)
 }

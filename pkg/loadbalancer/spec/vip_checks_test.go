@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -74,8 +75,8 @@ func TestInternal_ExternalNetwork(t *testing.T) {
 		in.Config.InternalLB = true
 		in.Classes = map[string]*config.LoadBalancerClass{"by-network": {NetworkID: publicNet}, "by-subnet": {SubnetID: publicV4}}
 		f.ExternalNetworks[0].SubnetIDs = []string{publicV4, publicV6}
-		f.Ports = append(f.Ports, tree.Port{ID: publicPort, FixedIPs: []tree.FixedIP{{SubnetID: publicV4, Address: "203.0.113.8"}}},
-			tree.Port{ID: privatePort, FixedIPs: []tree.FixedIP{{SubnetID: nodesV4, Address: "10.0.0.8"}}})
+		f.Ports = append(f.Ports, neutron.Port{ID: publicPort, FixedIPs: []neutron.FixedIP{{SubnetID: publicV4, Address: "203.0.113.8"}}},
+			neutron.Port{ID: privatePort, FixedIPs: []neutron.FixedIP{{SubnetID: nodesV4, Address: "10.0.0.8"}}})
 		if tt.arrange != nil {
 			tt.arrange(&in, &f)
 		}

@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -38,7 +39,7 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	if vip.Address = requested.value; vip.Address == "" {
 		published := r.publishedAddresses[family]
 		inChosenSubnet := subnet != nil && subnet.Contains(published)
-		inSharedNetwork := vip.SubnetID == "" && slices.ContainsFunc(r.facts.subnetsIn(vip.NetworkID, family), func(s tree.Subnet) bool {
+		inSharedNetwork := vip.SubnetID == "" && slices.ContainsFunc(r.facts.subnetsIn(vip.NetworkID, family), func(s neutron.Subnet) bool {
 			return s.Contains(published) && r.facts.isSharedPublicSubnet(s.ID)
 		})
 		if !public || inChosenSubnet || inSharedNetwork {
@@ -48,13 +49,13 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	}
 	all := r.facts.subnetsIn(r.facts.networkOf(*vip), family)
 	if chosen := vip.SubnetID; chosen != "" && (chosen == r.vip.subnet.value || chosen == r.vip.additionalSubnet.value) {
-		all = slices.DeleteFunc(all, func(s tree.Subnet) bool { return s.ID != chosen })
+		all = slices.DeleteFunc(all, func(s neutron.Subnet) bool { return s.ID != chosen })
 	}
 	advice := "use an address in one of them, or choose another subnet with " + subnetID
 	if r.internal {
 		advice += "; an internal Service cannot have a floating IP"
 	}
-	switch at := slices.IndexFunc(all, func(s tree.Subnet) bool { return s.Contains(vip.Address) }); {
+	switch at := slices.IndexFunc(all, func(s neutron.Subnet) bool { return s.Contains(vip.Address) }); {
 	case len(all) == 0: // no subnet is visible to the project, so Neutron validates the address
 	case at < 0:
 		r.reject(requested.key, vip.Address, "is not in any subnet that the load balancer can use: "+formatCIDRs(all), advice)
@@ -63,8 +64,8 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	}
 }
 
-func formatCIDRs(subnets []tree.Subnet) string {
-	return strings.Join(lists.Unique(lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })), ", ")
+func formatCIDRs(subnets []neutron.Subnet) string {
+	return strings.Join(lists.Unique(lists.Map(subnets, func(s neutron.Subnet) string { return s.CIDR })), ", ")
 }
 
 // resolveVIPOnPort places the VIP on a user-created Neutron port. If the port has several addresses, Octavia does not
@@ -77,7 +78,7 @@ func (r *resolver) resolveVIPOnPort() {
 	if port := r.facts.port(vip.PortID); port != nil && vip.Address == "" {
 		if len(port.FixedIPs) == 1 {
 			family = familyOfAddress(port.FixedIPs[0].Address)
-		} else if ip := lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return familyOfAddress(ip.Address) == family }); ip != nil {
+		} else if ip := lists.First(port.FixedIPs, func(ip neutron.FixedIP) bool { return familyOfAddress(ip.Address) == family }); ip != nil {
 			vip.Address = ip.Address
 		}
 	}
@@ -119,7 +120,7 @@ func (r *resolver) preferredSubnet(networkID string, family v1.IPFamily) string 
 	return cmp.Or(lists.First(all, r.subnetHasServers), &all[0]).ID
 }
 
-func (r *resolver) subnetHasServers(subnet tree.Subnet) bool {
+func (r *resolver) subnetHasServers(subnet neutron.Subnet) bool {
 	return r.facts.PortIndex.HasServersIn(subnet.ID)
 }
 

@@ -7,10 +7,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func familyOfSubnet(s *tree.Subnet) v1.IPFamily {
+func familyOfSubnet(s *neutron.Subnet) v1.IPFamily {
 	if s.IPv6 {
 		return v1.IPv6Protocol
 	}
@@ -82,12 +83,12 @@ func (r *resolver) choosePrimaryVIP() (tree.VIP, v1.IPFamily) {
 
 // previousVIPSubnet returns the subnet of the VIP in the Service's status, or nil if the normal choice of subnet
 // applies. It lets a recreated load balancer keep its address even if cloud.conf or the first node has changed.
-func (r *resolver) previousVIPSubnet() *tree.Subnet {
+func (r *resolver) previousVIPSubnet() *neutron.Subnet {
 	chooses := r.vip.placementAnnotationKey() != "" || len(r.vip.addresses) > 0
 	if chooses || r.lastApplied.SharedWith.HasValue() {
 		return nil
 	}
-	found := lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool {
+	found := lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool {
 		if !s.Contains(r.publishedAddresses[r.families[0]]) || r.facts.isExternalSubnet(s.ID) {
 			return false
 		}
@@ -99,7 +100,7 @@ func (r *resolver) previousVIPSubnet() *tree.Subnet {
 	return &found[0]
 }
 
-func (r *resolver) subnetHasNodeAddress(s tree.Subnet) bool {
+func (r *resolver) subnetHasNodeAddress(s neutron.Subnet) bool {
 	return slices.ContainsFunc(r.allNodes, func(n node) bool { return slices.ContainsFunc(n.addresses, s.Contains) })
 }
 

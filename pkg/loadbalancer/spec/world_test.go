@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
@@ -81,9 +82,9 @@ func input(service *v1.Service, nodes ...*v1.Node) spec.Input {
 func cloud(nodes ...*v1.Node) spec.Facts {
 	f := spec.Facts{
 		Version:          tree.Version{Major: 2, Minor: 29},
-		ExternalNetworks: []tree.Network{{ID: publicNet, Name: "public", External: true, SubnetIDs: []string{publicV4}}},
+		ExternalNetworks: []neutron.Network{{ID: publicNet, Name: "public", External: true, SubnetIDs: []string{publicV4}}},
 		UsableNetworks:   []string{nodesNet, publicNet},
-		Subnets: []tree.Subnet{
+		Subnets: []neutron.Subnet{
 			{ID: nodesV4, Name: "nodes", NetworkID: nodesNet, CIDR: "10.0.0.0/24"},
 			{ID: nodesV6, Name: "nodes-v6", NetworkID: nodesNet, CIDR: "fd00::/64", IPv6: true},
 			{ID: publicV4, Name: "public-a", NetworkID: publicNet, CIDR: "203.0.113.0/24", Tags: []string{"a", "b"}},
@@ -91,11 +92,11 @@ func cloud(nodes ...*v1.Node) spec.Facts {
 		},
 	}
 	for i, n := range nodes {
-		p := tree.Port{ID: "port-" + n.Name, NetworkID: nodesNet, DeviceID: serverOf(n.Name), DeviceOwner: "compute:nova", PortSecurity: true, Revision: i}
+		p := neutron.Port{ID: "port-" + n.Name, NetworkID: nodesNet, DeviceID: serverOf(n.Name), DeviceOwner: "compute:nova", PortSecurity: true, Revision: i}
 		for _, a := range n.Status.Addresses {
 			for _, s := range f.Subnets {
 				if netip.MustParsePrefix(s.CIDR).Contains(netip.MustParseAddr(a.Address)) {
-					p.FixedIPs = append(p.FixedIPs, tree.FixedIP{SubnetID: s.ID, Address: a.Address})
+					p.FixedIPs = append(p.FixedIPs, neutron.FixedIP{SubnetID: s.ID, Address: a.Address})
 				}
 			}
 		}

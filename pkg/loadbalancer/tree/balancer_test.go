@@ -36,3 +36,31 @@ func TestTreeCreate_NeedsNewOVN(t *testing.T) {
 		}
 	}
 }
+
+func TestBehind_NeedsPortAndAddress(t *testing.T) {
+	b := tree.Balancer{VIP: tree.VIP{Address: "10.0.0.9", PortID: "vip"}}
+	for name, tt := range map[string]struct {
+		ip   tree.FloatingIP
+		want bool
+	}{
+		"attached to the VIP":         {tree.FloatingIP{PortID: "vip", FixedIP: "10.0.0.9"}, true},
+		"the fixed IP is unknown":     {tree.FloatingIP{PortID: "vip"}, true},
+		"another address of the port": {tree.FloatingIP{PortID: "vip", FixedIP: "10.0.0.10"}, false},
+		"another port":                {tree.FloatingIP{PortID: "other", FixedIP: "10.0.0.9"}, false},
+	} {
+		if got := b.Behind(tt.ip); got != tt.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+	if new(tree.Balancer).Behind(tree.FloatingIP{}) {
+		t.Error("a load balancer without a port is behind a detached floating IP")
+	}
+}
+
+func TestWeights_NotWithOVNOrThirdParties(t *testing.T) {
+	for provider, want := range map[string]bool{"": true, "amphora": true, "amphorav2": true, "octavia": true, tree.OVN: false, "a10": false} {
+		if got := (tree.Capabilities{Version: tree.Version{Major: 2, Minor: 27}, Provider: provider}).Has(tree.Weights); got != want {
+			t.Errorf("%q: got %t", provider, got)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -48,10 +49,28 @@ func TestBalancer_HasVIP(t *testing.T) {
 }
 
 func TestSubnet_Contains(t *testing.T) {
-	s := tree.Subnet{CIDR: "10.0.0.0/24"}
+	s := neutron.Subnet{CIDR: "10.0.0.0/24"}
 	for address, want := range map[string]bool{"10.0.0.9": true, "::ffff:10.0.0.9": true, "10.0.1.9": false, "node": false} {
 		if s.Contains(address) != want {
 			t.Errorf("%q: want %t", address, want)
+		}
+	}
+}
+
+func TestBalancer_ServesInErrorIfMemberIsDown(t *testing.T) {
+	for status, want := range map[tree.Operating]bool{tree.Unhealthy: true, tree.Online: false, tree.Offline: false} {
+		b := tree.Balancer{Operating: tree.Unhealthy, Pools: []tree.Pool{{Members: []tree.Member{{Operating: tree.Online}, {Operating: status}}}}}
+		if b.Serves() != want {
+			t.Errorf("a member is %s: want %t", status, want)
+		}
+	}
+}
+
+func TestBalancer_HasFailedParts(t *testing.T) {
+	for status, want := range map[tree.Provisioning]bool{tree.Failed: true, tree.PendingUpdate: false, tree.Active: false} {
+		b := tree.Balancer{Provisioning: tree.Failed, Pools: []tree.Pool{{Members: []tree.Member{{Provisioning: status}}}}}
+		if b.HasFailedParts() != want {
+			t.Errorf("a member is %s: want %t", status, want)
 		}
 	}
 }

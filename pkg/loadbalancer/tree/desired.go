@@ -1,6 +1,13 @@
 package tree
 
-import "underlay/internal/owner"
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/neutron"
+	"underlay/internal/owner"
+)
 
 // Desired is the desired state of all cloud resources of one Service.
 type Desired struct {
@@ -14,21 +21,12 @@ type Desired struct {
 	// Balancer is the desired load balancer. Its Listeners field has only this Service's listeners. Its Tags field has
 	// the required tags; the actual load balancer is allowed to have more.
 	Balancer Balancer
-	// ReplacementListeners, if not nil, are the listeners for the replacement of a load balancer in ERROR.
-	//
-	// Deprecated: The controller does not set it. Put the listeners of a replacement into Balancer.
-	ReplacementListeners []Listener
 	// Gone is true if the Service is deleted or no longer needs a load balancer. Balancer then holds only the ID of a
 	// user-created VIP port, if any. Such a port and its floating IP outlive the load balancer.
 	Gone bool
 	// DepartingServices has the kube_service_* tags of the other Services that are being removed from the load
 	// balancer.
 	DepartingServices []string
-	// Recreate allows the plan to delete the Service's own load balancer in ERROR and to
-	// recreate it with the same VIP and floating IP. Without it the plan uses a failover.
-	//
-	// Deprecated: Build the replacement first, with plan.CreateReplacement and plan.Prepare.
-	Recreate bool
 	// Shared is the ID of the load balancer that the Service uses without owning it. It is empty if the Service has its
 	// own load balancer.
 	Shared string
@@ -55,6 +53,8 @@ type Desired struct {
 	KnownAddress string
 	// SecurityGroup is nil where security groups are not managed.
 	SecurityGroup *DesiredSecurityGroup
+	// Selection describes how the members were chosen, if not all nodes or pods are members.
+	Selection MemberSelection
 
 	// KeepFloatingIP is true if the floating IP stays allocated to the project when the Service is deleted.
 	KeepFloatingIP bool
@@ -66,6 +66,22 @@ type Desired struct {
 	// Serial is true if the provider requires listeners and pools to be created in separate calls, after the load
 	// balancer.
 	Serial bool
+}
+
+// MemberSelection describes the choice of members for a Service that does not use all nodes or pods.
+type MemberSelection struct {
+	// Limited is true if there are more nodes than the Service's limit, so that the members depend on which are Ready.
+	Limited bool
+	// Reselected is true if members are exchanged because of their Ready condition or their health checks.
+	Reselected bool
+	// RecheckAfter is the time after which the choice may change although no node does, or 0.
+	RecheckAfter time.Duration
+	// PodsFirst is true if the nodes without a pod are left to the next plan. They keep the security group if they have it.
+	PodsFirst bool
+	// WatchesPods is true if the members depend on where the pods run, because an amphora cannot report all nodes.
+	WatchesPods bool
+	// OmittedPods has the names of the pods that are not members because an amphora could not report them.
+	OmittedPods sets.Set[string]
 }
 
 // DesiredFloatingIP describes the floating IP that a Service requests.
@@ -95,10 +111,13 @@ type DesiredFloatingIP struct {
 // DesiredSecurityGroup is the managed security group that allows traffic from the load balancer to the nodes.
 type DesiredSecurityGroup struct {
 	Name, Description string
-	Rules             []RuleMatch // sorted
+	Rules             []neutron.RuleMatch // sorted
 	// PortIDs are the sorted IDs of the member nodes' ports that must have the security group. The group is removed
 	// from every other port.
 	PortIDs []string
+	// OtherPortIDs are the sorted IDs of the ports of the nodes that the Service's limit leaves out. They are set only if
+	// the group has a rule that the controller did not add, because they may need the group then.
+	OtherPortIDs []string
 	// Stateless is true if the ports require a stateless group, and false if they require a stateful one. If it is nil,
 	// an existing group of either kind is acceptable.
 	Stateless *bool
@@ -109,7 +128,7 @@ type DesiredSecurityGroup struct {
 // DefaultRule is a rule that Neutron added to a security group when it created the group.
 type DefaultRule struct {
 	ID   string
-	Rule RuleMatch
+	Rule neutron.RuleMatch
 	// Redundant is true if the group is in use, and the rule changes nothing for any port that has or gets the group.
 	// Otherwise the rule must be deleted before a port gets the group.
 	Redundant bool
@@ -145,7 +164,7 @@ type Actual struct {
 	// Claims says which addresses this Service is allowed to use, given what other Services use or request.
 	Claims Claims
 	// SecurityGroups are the managed security groups of this Service. There is usually one.
-	SecurityGroups []SecurityGroup
+	SecurityGroups []neutron.SecurityGroup
 	// Certificates are the certificates that the controller stored in Barbican for the Service.
 	Certificates []Certificate
 	// ServedElsewhere are the Barbican references of certificates that another load balancer uses, and that must not be
@@ -153,5 +172,5 @@ type Actual struct {
 	ServedElsewhere []string
 	// Ports are the Neutron ports that have or should have one of SecurityGroups, and the VIP port if it has to be
 	// updated.
-	Ports []Port
+	Ports []neutron.Port
 }

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"net"
 	"strconv"
+	"time"
+
+	"k8s.io/utils/ptr"
 )
 
 // Pool is an Octavia pool with its members and monitor. Protocol is immutable. In a desired pool, ID is normally empty.
@@ -101,4 +104,10 @@ type Monitor struct {
 	Disabled bool
 
 	Provisioning Provisioning
+}
+
+// Detection returns how long the monitor can take to change the status of a member.
+func (m *Monitor) Detection() time.Duration {
+	delay, retries := ptr.Deref(m.Delay, 0), max(ptr.Deref(m.MaxRetries, 0), ptr.Deref(m.MaxRetriesDown, 0))
+	return time.Duration(retries*(delay+ptr.Deref(m.Timeout, 0))+delay) * time.Second
 }

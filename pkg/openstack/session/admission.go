@@ -14,37 +14,67 @@ import (
 	"underlay/internal/cloud"
 )
 
-// admission decides when a request goes to one service.
+// admission controls when requests may be sent to one service. It applies their priorities, the rate limit, and the
+// limits on requests in flight and on concurrent writes.
 type admission struct {
 	*rate.Limiter
-	// doors has one for each priority but the first. A request passes the door of its own priority and those of all
-	// higher ones, and each door lets one request through at a time. So at most one of a lower priority is ahead.
-	doors  [cloud.Priorities]chan struct{}
+	// gates has a semaphore of size one for each priority. That of the highest priority is unused. A request acquires
+	// the gate of its own priority and those of all higher ones before it waits for a slot and the rate limiter. So at
+	// most one request of a lower priority is ever ahead of a request.
+	gates  [cloud.Priorities]chan struct{}
 	writes writeLimit
+	// slots is a semaphore for the requests in flight. It is nil if they are not limited.
+	slots chan struct{}
 }
 
-func newAdmission(perSecond rate.Limit, burst int) *admission {
+func newAdmission(perSecond rate.Limit, burst, maxInFlight int) *admission {
 	a := &admission{Limiter: rate.NewLimiter(perSecond, burst)}
-	for priority := range a.doors {
-		a.doors[priority] = make(chan struct{}, 1)
+	if maxInFlight > 0 {
+		a.slots = make(chan struct{}, maxInFlight)
+	}
+	for priority := range a.gates {
+		a.gates[priority] = make(chan struct{}, 1)
 	}
 	return a
 }
 
-// admit returns when the request may be sent. The caller tells done whether the project was busy.
+// admit blocks until the request may be sent. The caller must then call done, with true if the service rejected the
+// request because the project was busy.
 func (a *admission) admit(r *http.Request) (done func(refused bool), err error) {
 	ctx := r.Context()
 	priority, hurry := cloud.PriorityOf(ctx)
 	for ; priority > cloud.Urgent; priority-- {
-		door := a.doors[priority]
+		gate := a.gates[priority]
 		select {
-		case door <- struct{}{}:
-			defer func() { <-door }()
+		case gate <- struct{}{}:
+			defer func() { <-gate }()
 		case <-hurry:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
+	if a.slots == nil {
+		return a.begin(r)
+	}
+	select {
+	case a.slots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	end, err := a.begin(r)
+	if err != nil {
+		<-a.slots
+		return nil, err
+	}
+	return func(refused bool) {
+		end(refused)
+		<-a.slots
+	}, nil
+}
+
+// begin waits for the rate limit and for the limit on concurrent writes.
+func (a *admission) begin(r *http.Request) (done func(refused bool), err error) {
+	ctx := r.Context()
 	if err := a.Wait(ctx); err != nil {
 		return nil, err
 	}
@@ -55,23 +85,24 @@ func (a *admission) admit(r *http.Request) (done func(refused bool), err error) 
 }
 
 const (
-	// writesToGrow is the number of writes in a row without a refusal after which one more may be under way.
+	// writesToGrow is the number of consecutive accepted writes after which the limit is raised by one.
 	writesToGrow = 32
-	// limitLifetime is the time without a refusal after which there is no limit again.
+	// limitLifetime is how long after the last rejection the limit is removed.
 	limitLifetime = time.Hour
-	// slowWrite is the time after which a write no longer holds up others.
+	// slowWrite is how long a write may take before it stops counting towards the limit.
 	slowWrite = 10 * time.Second
 )
 
-// writeLimit limits the writes that are under way at once, after a service has refused one because another had locked
-// the project. Each such refusal halves the limit. The zero value has no limit.
+// writeLimit limits the number of concurrent writes once a service has rejected a write because another one had locked
+// the project. Each such rejection halves the limit. The zero value has no limit.
 type writeLimit struct {
 	mu sync.Mutex
-	// limit is 0 for none. accepted counts the writes since its last change.
+	// limit is 0 if there is no limit. accepted counts the writes since the limit last changed.
 	limit, accepted int
 	lastRefusal     time.Time
-	// line has a channel for each write, the oldest first. The first running ones are closed: those are under way.
-	line    []chan struct{}
+	// queue has a channel for each write, oldest first. running is the number of writes in progress. They are at the
+	// front of the queue, and their channels are closed.
+	queue   []chan struct{}
 	running int
 }
 
@@ -81,7 +112,7 @@ func (w *writeLimit) begin(ctx context.Context) (done func(refused bool), err er
 	if time.Since(w.lastRefusal) > limitLifetime {
 		w.limit = 0
 	}
-	w.line = append(w.line, turn)
+	w.queue = append(w.queue, turn)
 	w.startNext()
 	w.mu.Unlock()
 
@@ -101,8 +132,8 @@ func (w *writeLimit) begin(ctx context.Context) (done func(refused bool), err er
 
 // startNext starts the writes for which there is room. The caller holds the lock.
 func (w *writeLimit) startNext() {
-	for w.running < len(w.line) && w.hasRoom() {
-		close(w.line[w.running])
+	for w.running < len(w.queue) && w.hasRoom() {
+		close(w.queue[w.running])
 		w.running++
 	}
 }
@@ -112,11 +143,11 @@ func (w *writeLimit) hasRoom() bool { return w.limit == 0 || w.running < w.limit
 func (w *writeLimit) leave(turn chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	at := slices.Index(w.line, turn)
+	at := slices.Index(w.queue, turn)
 	if at < 0 {
 		return
 	}
-	w.line = slices.Delete(w.line, at, at+1)
+	w.queue = slices.Delete(w.queue, at, at+1)
 	if at < w.running {
 		w.running--
 	}
@@ -144,7 +175,7 @@ func (w *writeLimit) adapt(refused bool) {
 }
 
 // isProjectBusy reports whether Octavia could not lock the project (octavia/common/exceptions.py,
-// ProjectBusyException). The body, which is in memory, can be read again.
+// ProjectBusyException). It leaves the response body readable.
 func isProjectBusy(response *http.Response) bool {
 	if response == nil || response.StatusCode != http.StatusServiceUnavailable {
 		return false

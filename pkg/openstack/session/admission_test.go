@@ -28,7 +28,7 @@ func TestAdmission_ByPriority(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := newAdmission(1, 1)
+				a := newAdmission(1, 1, 0)
 				read := func(ctx context.Context) {
 					if _, err := a.admit(httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)); err != nil {
 						t.Error(err)

@@ -21,7 +21,7 @@ import (
 type connector struct {
 	session     *Session
 	credentials credentials
-	place       place
+	selector    endpointSelector
 	// overrides are the endpoints of services that the catalog lacks.
 	overrides []config.EndpointOverride
 	// loggedOverrides has the endpoints that logOverride has logged, as keys.
@@ -32,17 +32,17 @@ type connector struct {
 	files []string
 	// digest is the hash of the files when the connector was created.
 	digest string
-	// transport is every layer below the token.
+	// transport has all layers below the token layer. base is the network transport under them.
 	transport http.RoundTripper
 	base      http.RoundTripper
 }
 
 // newConnector prepares a configuration. It reads files and never touches the network.
 func (s *Session) newConnector(g config.Global) (*connector, error) {
-	created := &connector{session: s, files: filesOf(g), place: place{region: g.Region, access: g.EndpointType}, overrides: g.EndpointOverrides}
-	created.digest = digest(created.files)
+	c := &connector{session: s, files: filesOf(g), selector: endpointSelector{region: g.Region, endpointType: g.EndpointType}, overrides: g.EndpointOverrides}
+	c.digest = digest(c.files)
 	if s.options.Region != "" {
-		created.place.region = s.options.Region
+		c.selector.region = s.options.Region
 	}
 	const version = "v3"
 	root, err := rootOf(g.AuthURL, version)
@@ -50,19 +50,19 @@ func (s *Session) newConnector(g config.Global) (*connector, error) {
 		return nil, fmt.Errorf("read auth-url: %w", err)
 	}
 	root.Path += version + "/"
-	created.identity = root.String()
-	if created.credentials, err = newCredentials(g); err != nil {
+	c.identity = root.String()
+	if c.credentials, err = newCredentials(g); err != nil {
 		return nil, err
 	}
-	created.base = s.options.Transport
-	if created.base == nil {
-		if created.base, err = newBase(g); err != nil {
+	c.base = s.options.Transport
+	if c.base == nil {
+		if c.base, err = newBase(g); err != nil {
 			return nil, err
 		}
 	}
-	created.transport = s.layers(created.base)
+	c.transport = s.layers(c.base)
 	s.secrets.keepCredentials(secretsOf(g)...)
-	return created, nil
+	return c, nil
 }
 
 // layers wraps a transport in all layers except the token layer.
@@ -70,9 +70,11 @@ func (s *Session) layers(base http.RoundTripper) http.RoundTripper {
 	return &retry{
 		attempts: s.options.MaxAttempts,
 		jitter:   s.options.jitter,
+		patient:  s.options.MaxInFlight > 0,
 		next: &rateLimiter{
 			rates:  s.rates,
 			pauses: &s.pauses,
+			jitter: s.options.jitter,
 			next: &writeGate{
 				allow: s.options.BeforeWrite,
 				next: &observe{
@@ -84,7 +86,7 @@ func (s *Session) layers(base http.RoundTripper) http.RoundTripper {
 	}
 }
 
-// filesOf lists what to watch, each once.
+// filesOf returns the files of a configuration that are checked for changes, without duplicates.
 func filesOf(g config.Global) []string {
 	files := append([]string{g.CAFile, g.CertFile, g.KeyFile}, g.WatchFiles...)
 	files = slices.DeleteFunc(files, func(name string) bool { return name == "" })
@@ -105,53 +107,54 @@ var (
 	opTokenGet    = Operation{Name: "token_get", Method: http.MethodGet}
 )
 
-// authenticate gets a token. Its errors never look like cloud.ErrNotFound: a
-// missing Keystone says nothing about the object that the caller wants.
+// authenticate gets a token. It never returns cloud.ErrNotFound, which a caller would take to mean that the object of
+// its own call does not exist.
 func (c *connector) authenticate(ctx context.Context) (*grant, error) {
 	if c.credentials.federation != nil {
 		return c.federate(ctx)
 	}
 	if c.credentials.bearer {
 		keystone := c.keystone()
-		ctx, created := c.session.Begin(ctx, opTokenGet)
+		ctx, call := c.session.Begin(ctx, opTokenGet)
 		token := c.credentials.options.TokenID
 		keystone.TokenID = token
 		result := tokens.Get(ctx, keystone, token)
 		if result.Err != nil {
-			return nil, c.explain(created.Classify(result.Err))
+			return nil, c.classifyLoginError(call.Classify(result.Err))
 		}
-		return c.granted(result.Result, token)
+		return c.parseGrant(result.Result, token)
 	}
-	return c.create(ctx, c.credentials.options)
+	return c.createToken(ctx, c.credentials.options)
 }
 
 func (c *connector) keystone() *gophercloud.ServiceClient {
 	return &gophercloud.ServiceClient{ProviderClient: c.session.provider(c.transport), Endpoint: c.identity, Type: "identity"}
 }
 
-// create asks Keystone for a new token.
-func (c *connector) create(ctx context.Context, options gophercloud.AuthOptions) (*grant, error) {
-	ctx, created := c.session.Begin(ctx, opTokenCreate)
+// createToken asks Keystone for a new token.
+func (c *connector) createToken(ctx context.Context, options gophercloud.AuthOptions) (*grant, error) {
+	ctx, call := c.session.Begin(ctx, opTokenCreate)
 	result := tokens.Create(ctx, c.keystone(), &options)
 	if result.Err != nil {
-		return nil, c.explain(created.Classify(result.Err))
+		return nil, c.classifyLoginError(call.Classify(result.Err))
 	}
-	return c.granted(result.Result, result.Header.Get("X-Subject-Token"))
+	return c.parseGrant(result.Result, result.Header.Get("X-Subject-Token"))
 }
 
-// explain maps Keystone's error to one of two meanings: the credentials are rejected, or no token is available for now.
-// It must not return any other class, because callers would attribute it to their own object.
-func (c *connector) explain(err error) error {
+// classifyLoginError reduces Keystone's error to one of two classes: cloud.ErrDenied if the credentials are rejected,
+// or cloud.ErrUnavailable if no token is available for now. Callers would attribute any other class to the object of
+// their own call.
+func (c *connector) classifyLoginError(err error) error {
 	var cloudErr *cloud.Error
 	if !errors.As(err, &cloudErr) {
 		return fmt.Errorf("authenticate: %w", err)
 	}
 	refused := errors.Is(cloudErr.Class, cloud.ErrDenied) || errors.Is(cloudErr.Class, cloud.ErrInvalid)
-	missing, page := errors.Is(cloudErr.Class, cloud.ErrNotFound), cloudErr.Type == ""
+	missing, untyped := errors.Is(cloudErr.Class, cloud.ErrNotFound), cloudErr.Type == ""
 	switch {
-	case refused && page && cloudErr.Status != http.StatusUnauthorized:
+	case refused && untyped && cloudErr.Status != http.StatusUnauthorized:
 		cloudErr.Class = cloud.ErrUnavailable // a gateway's page, or a redirect
-	case refused, missing && (c.credentials.bearer || !page):
+	case refused, missing && (c.credentials.bearer || !untyped):
 		// This includes Keystone's own 404 for a token or an application credential that no longer exists. A path that
 		// Keystone does not serve returns a page without an error type.
 		cloudErr.Class = cloud.ErrDenied
@@ -164,8 +167,8 @@ func (c *connector) explain(err error) error {
 	return fmt.Errorf("authenticate: %w", err)
 }
 
-// granted parses Keystone's response.
-func (c *connector) granted(result gophercloud.Result, token string) (*grant, error) {
+// parseGrant parses Keystone's response.
+func (c *connector) parseGrant(result gophercloud.Result, token string) (*grant, error) {
 	var resp struct {
 		ExpiresAt time.Time             `json:"expires_at"`
 		IssuedAt  time.Time             `json:"issued_at"`
@@ -179,10 +182,10 @@ func (c *connector) granted(result gophercloud.Result, token string) (*grant, er
 		})
 	}
 	c.session.secrets.keepToken(token)
-	created := &grant{connector: c, token: token, catalog: resp.Catalog, rights: resp.rights}
+	g := &grant{connector: c, token: token, catalog: resp.Catalog, rights: resp.rights}
 	if resp.Project != nil {
-		created.project = resp.Project.ID
+		g.project = resp.Project.ID
 	}
-	created.setLifetime(resp.IssuedAt, resp.ExpiresAt, time.Now())
-	return created, nil
+	g.setLifetime(resp.IssuedAt, resp.ExpiresAt, time.Now())
+	return g, nil
 }

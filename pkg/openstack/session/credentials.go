@@ -13,16 +13,16 @@ import (
 // https://docs.openstack.org/api-ref/identity/v3/).
 type credentials struct {
 	options gophercloud.AuthOptions
-	// bearer: a ready-made token without a scope of its own is used as it is.
+	// bearer is true if the configuration has a token and no scope. That token is then used unchanged.
 	bearer bool
-	// renewable: a new token can be obtained when this one expires.
+	// renewable is true if a new token can be obtained when the current one expires.
 	renewable bool
 	// federation is nil unless the login is through OpenID Connect. options then has only the scope.
 	federation *federation
 }
 
-// newCredentials chooses the method as the keys in the file do: OpenID Connect first,
-// then a token, an application credential, a trust, a password.
+// newCredentials chooses the authentication method from the keys that are set. In order of precedence, the methods are
+// OpenID Connect, a token, an application credential, a trust, and a password.
 func newCredentials(g config.Global) (credentials, error) {
 	out := credentials{renewable: true}
 	switch {
@@ -72,7 +72,7 @@ func (c credentials) check() error {
 	return err
 }
 
-// userOf names the user by id, which is unique, or by name within a domain.
+// userOf returns options that identify the user by ID if there is one, and otherwise by name and domain.
 func userOf(g config.Global, id, name string) gophercloud.AuthOptions {
 	if id != "" {
 		return gophercloud.AuthOptions{UserID: id}

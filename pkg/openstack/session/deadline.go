@@ -23,11 +23,11 @@ type deadline struct {
 	bodies  bodyReader
 }
 
-// sendError is an attempt without a complete response.
+// sendError is the error of an attempt that got no complete response.
 type sendError struct {
-	// sent: the cloud may have got the request, so a write may have happened.
+	// sent is true if the cloud may have received the request, so that a write may have taken effect.
 	sent bool
-	// text is the error's text, if that may need redaction.
+	// text, if set, replaces the text of err. It has secrets redacted.
 	text string
 	err  error
 }
@@ -46,27 +46,28 @@ func (d *deadline) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := r.Context().Err(); err != nil {
 		return nil, &sendError{err: err}
 	}
-	whole := r.Context()
-	if cloud.IsUninterrupted(whole) {
-		whole = context.WithoutCancel(whole)
+	parent := r.Context()
+	if cloud.IsUninterrupted(parent) {
+		parent = context.WithoutCancel(parent)
 	}
-	ctx, cancel := context.WithTimeoutCause(whole, d.timeout, cloud.ErrAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(parent, d.timeout, cloud.ErrAttemptTimeout)
 	defer cancel()
-	var link connection
-	response, err := d.next.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, link.trace())))
+	var conn connection
+	response, err := d.next.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, conn.trace())))
 	if err != nil {
-		return nil, d.explain(ctx, r, err, !link.neverSent(err))
+		return nil, d.attemptError(ctx, r, err, !conn.neverSent(err))
 	}
 	body, err := d.bodies.read(r, response)
 	if err = errors.Join(err, response.Body.Close()); err != nil {
-		return nil, d.explain(ctx, r, fmt.Errorf("read response: %w", err), true)
+		return nil, d.attemptError(ctx, r, fmt.Errorf("read response: %w", err), true)
 	}
 	response.Body = io.NopCloser(body)
 	return response, nil
 }
 
-// explain distinguishes the attempt's own timeout from the end of the caller's context.
-func (d *deadline) explain(ctx context.Context, r *http.Request, err error, sent bool) *sendError {
+// attemptError wraps the error of a failed attempt. It reports cloud.ErrAttemptTimeout if the attempt's own timeout
+// expired while the caller's context was still active.
+func (d *deadline) attemptError(ctx context.Context, r *http.Request, err error, sent bool) *sendError {
 	if r.Context().Err() == nil && errors.Is(context.Cause(ctx), cloud.ErrAttemptTimeout) {
 		err = fmt.Errorf("%w (%v)", cloud.ErrAttemptTimeout, d.timeout)
 	}
@@ -74,12 +75,12 @@ func (d *deadline) explain(ctx context.Context, r *http.Request, err error, sent
 }
 
 // connection tracks whether a request ever got a connection.
-type connection struct{ asked, got atomic.Bool }
+type connection struct{ requested, obtained atomic.Bool }
 
 func (c *connection) trace() *httptrace.ClientTrace {
 	return &httptrace.ClientTrace{
-		GetConn: func(string) { c.asked.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { c.got.Store(true) },
+		GetConn: func(string) { c.requested.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { c.obtained.Store(true) },
 	}
 }
 
@@ -90,5 +91,5 @@ func (c *connection) neverSent(err error) bool {
 	if errors.As(err, &op) && op.Op == "dial" {
 		return true
 	}
-	return c.asked.Load() && !c.got.Load()
+	return c.requested.Load() && !c.obtained.Load()
 }

@@ -11,10 +11,10 @@ import (
 	"underlay/internal/cloud"
 )
 
-// kinds are the services' error types for which the status alone is not enough. Neutron: neutron-lib exceptions
-// (neutron_lib/exceptions/*.py), each with the status of its base class; Nova: the fault names of
-// nova/api/openstack/wsgi.py.
-var kinds = map[string]error{
+// classByErrorType classifies the error types for which the status code alone is misleading. Neutron's types are the
+// exceptions in neutron_lib/exceptions/*.py, each of which has the status of its base class. Nova's are the fault names
+// in nova/api/openstack/wsgi.py.
+var classByErrorType = map[string]error{
 	// A limit that an operator has to raise; Neutron returns 400 or 409.
 	"RoutesExhausted":             cloud.ErrQuota,
 	"OverQuota":                   cloud.ErrQuota,
@@ -42,9 +42,9 @@ var kinds = map[string]error{
 	"ExternalGatewayForFloatingIPNotFound": cloud.ErrInvalid,
 }
 
-// statuses are the classes of the statuses that mean the same in every service
+// classByStatus are the classes of the statuses that mean the same in every service
 // and for every call.
-var statuses = map[int]error{
+var classByStatus = map[int]error{
 	http.StatusUnauthorized:          cloud.ErrDenied,
 	http.StatusForbidden:             cloud.ErrDenied,
 	http.StatusNotFound:              cloud.ErrNotFound,
@@ -68,8 +68,7 @@ type ErrorResponse struct {
 	Fault
 }
 
-// Classify turns what gophercloud returned into a *cloud.Error. It is the only
-// place that does.
+// Classify converts an error from gophercloud to a *cloud.Error. All such conversions happen here.
 func (c *Call) Classify(err error) error {
 	if err == nil {
 		return nil
@@ -85,8 +84,9 @@ func (c *Call) Classify(err error) error {
 	return c.fromTransportError(err)
 }
 
-// fromLayer returns the error of a transport layer, which is more precise than its wrapping and does not expose the
-// URL. A layer does not know about earlier attempts, so their outcome is added here.
+// fromLayer returns an error that a transport layer has already classified. It drops the wrapping by net/http, which is
+// less precise and exposes the URL. A layer does not know about earlier attempts, so fromLayer changes the class to
+// cloud.ErrAmbiguous if one of them may have written something.
 func (c *Call) fromLayer(cloudErr *cloud.Error) *cloud.Error {
 	if !errors.Is(cloudErr.Class, cloud.ErrUnavailable) {
 		return cloudErr
@@ -146,7 +146,7 @@ func (c *Call) classOf(status int, fault Fault, after time.Duration) error {
 	if status == http.StatusRequestEntityTooLarge && after > 0 {
 		return c.unavailable(false) // a rate limit, which Nova and Cinder call overLimit, too
 	}
-	if class := c.ownClass(status, fault); class != nil {
+	if class := c.serviceSpecificClass(status, fault); class != nil {
 		return class
 	}
 	switch {
@@ -158,7 +158,7 @@ func (c *Call) classOf(status int, fault Fault, after time.Duration) error {
 	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
 		return c.unavailable(status != http.StatusServiceUnavailable || after == 0)
 	}
-	if class, ok := statuses[status]; ok {
+	if class, ok := classByStatus[status]; ok {
 		if errors.Is(class, cloud.ErrUnavailable) {
 			return c.unavailable(status == http.StatusRequestTimeout)
 		}
@@ -167,9 +167,10 @@ func (c *Call) classOf(status int, fault Fault, after time.Duration) error {
 	return cloud.ErrInvalid
 }
 
-// ownClass returns the class of an error by the service's own error type, or nil if the status is enough.
-func (c *Call) ownClass(status int, fault Fault) error {
-	if class, ok := kinds[fault.Kind]; ok && status < http.StatusInternalServerError {
+// serviceSpecificClass classifies an error by the service's error type or its ClassifyError function. It returns nil if
+// the status code alone decides.
+func (c *Call) serviceSpecificClass(status int, fault Fault) error {
+	if class, ok := classByErrorType[fault.Kind]; ok && status < http.StatusInternalServerError {
 		return class
 	}
 	if c.service.ClassifyError == nil {
@@ -178,8 +179,8 @@ func (c *Call) ownClass(status int, fault Fault) error {
 	return c.service.ClassifyError(ErrorResponse{Operation: c.Operation, Path: c.path, Status: status, Fault: fault})
 }
 
-// unavailable returns the class of a call that the cloud did not execute, or, for a write that it may have executed in
-// this attempt or an earlier one, ErrAmbiguous.
+// unavailable returns cloud.ErrAmbiguous for a write that may have taken effect, in this attempt (unsure) or an earlier
+// one. Otherwise it returns cloud.ErrUnavailable.
 func (c *Call) unavailable(unsure bool) error {
 	if c.Write() && (unsure || c.ambiguous.Load()) {
 		return cloud.ErrAmbiguous

@@ -36,15 +36,16 @@ func readFault(body []byte) Fault {
 		return Fault{Known: true, Kind: stringAt(outer, "title"), Message: shorten(flat)}
 	}
 	for name, raw := range outer {
-		if seen, ok := nested(name, raw); ok && len(outer) == 1 {
+		if seen, ok := readNestedFault(name, raw); ok && len(outer) == 1 {
 			return seen
 		}
 	}
 	return Fault{}
 }
 
-// nested reads a fault under one outer key, which is Nova's name of the error.
-func nested(name string, raw json.RawMessage) (Fault, bool) {
+// readNestedFault parses a fault that is wrapped in an object with one key. For Nova and Cinder, that key is the error
+// type.
+func readNestedFault(name string, raw json.RawMessage) (Fault, bool) {
 	var sentence string
 	if json.Unmarshal(raw, &sentence) == nil {
 		return Fault{Known: true, Message: shorten(sentence)}, true
@@ -73,8 +74,8 @@ func stringAt(from map[string]json.RawMessage, key string) string {
 	return value
 }
 
-// shorten reduces a message to one line of about maxMessage bytes. It keeps the end: when Neutron rejects routes, it
-// gives the reason after all of them.
+// shorten reduces a message to one line of about maxMessage bytes by cutting out the middle. The end matters, because
+// Neutron lists all rejected routes before it gives the reason.
 func shorten(message string) string {
 	message = strings.Join(strings.Fields(message), " ")
 	if len(message) <= maxMessage {

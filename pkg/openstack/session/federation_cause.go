@@ -11,7 +11,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 )
 
-// claims are those of a JSON Web Token (RFC 7519, section 4.1). They are not verified, and only explain a refusal.
+// claims are the claims of a JSON Web Token (RFC 7519, section 4.1). They are not verified, and are used only to
+// explain why a token was rejected.
 type claims struct {
 	Issuer    string   `json:"iss"`
 	Subject   string   `json:"sub"`
@@ -21,7 +22,7 @@ type claims struct {
 	IssuedAt  float64  `json:"iat"`
 }
 
-// audience is written as a list, or as its only entry.
+// audience is the aud claim, which is either a list or a single string.
 type audience []string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -34,7 +35,7 @@ func (a *audience) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*[]string)(a))
 }
 
-// readClaims returns nil for a token that is opaque.
+// readClaims returns the claims of a token, or nil if it is not a JSON Web Token.
 func readClaims(token string) *claims {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
@@ -47,7 +48,7 @@ func readClaims(token string) *claims {
 	return &c
 }
 
-// describe returns the end of a sentence about the token, or "".
+// describe returns a clause about the token's claims to append to a message, or "" if c is nil.
 func (c *claims) describe() string {
 	if c == nil {
 		return ""
@@ -55,11 +56,13 @@ func (c *claims) describe() string {
 	return shorten(fmt.Sprintf("; the token has the audience %q, the subject %q and the issuer %q", strings.Join(c.Audience, ", "), c.Subject, c.Issuer))
 }
 
-// clockTolerance is the difference that the whole seconds of a Date header and a slow response may cause.
+// clockTolerance is the clock difference that is ignored. The Date header has a resolution of one second, and the
+// response may be slow.
 const clockTolerance = 5 * time.Second
 
-// timeCause says why the token is not valid at the cloud's time, or is "". now is the time of this machine. The text
-// has neither of them, so that repeated failures make one event.
+// timeCause explains why the token is not valid at cloudNow, the time on the cloud's clock, or returns "". now is the
+// time on this machine. The message contains neither time, so that Kubernetes aggregates repeated failures into one
+// Event.
 func (c *claims) timeCause(cloudNow, now time.Time) string {
 	if c == nil {
 		return ""
@@ -76,8 +79,9 @@ func (c *claims) timeCause(cloudNow, now time.Time) string {
 	return ""
 }
 
-// refusalCause says why the provider's token was refused, or is "" for a response that is no verdict on it. The web
-// server before Keystone checks the token, and Keystone maps its claims to a user. Neither gives a reason.
+// refusalCause explains why the identity provider's token was rejected. It returns "" if the response is not a
+// rejection of the token. The web server in front of Keystone validates the token, and Keystone maps its claims to a
+// user. Neither gives a reason for a rejection.
 func (f *federation) refusalCause(answer gophercloud.ErrUnexpectedResponseCode, c *claims) string {
 	fault := readFault(answer.Body)
 	if fault.Known {

@@ -19,8 +19,9 @@ import (
 // opProvider is a request to the OpenID Connect provider.
 var opProvider = Operation{Name: "oidc_provider", Method: http.MethodPost, Idempotent: true}
 
-// askProvider gets a token by the client's credentials or by the user's password (RFC 6749, sections 4.4 and 4.3).
-func (c *connector) askProvider(ctx context.Context) (string, error) {
+// requestProviderToken gets a token from the identity provider with the client's credentials or the user's password
+// (RFC 6749, sections 4.4 and 4.3).
+func (c *connector) requestProviderToken(ctx context.Context) (string, error) {
 	f, client := c.credentials.federation, c.providerClient()
 	ctx, _ = c.session.Begin(context.WithValue(ctx, oauth2.HTTPClient, client), opProvider)
 	endpoint := f.AccessTokenEndpoint
@@ -42,8 +43,8 @@ func (c *connector) askProvider(ctx context.Context) (string, error) {
 	return token, nil
 }
 
-// providerClient has the cloud's CA and certificate, as in keystoneauth. Its requests say nothing about the cloud, so
-// they pass neither its rate limit nor its metrics.
+// providerClient returns the HTTP client for the identity provider. Like keystoneauth, it uses the cloud's CA and
+// client certificate. Its requests do not go to the cloud, so they bypass the cloud's rate limit and metrics.
 func (c *connector) providerClient() *http.Client {
 	s := c.session
 	return &http.Client{CheckRedirect: noRedirect, Transport: &retry{
@@ -52,8 +53,8 @@ func (c *connector) providerClient() *http.Client {
 	}}
 }
 
-// requestToken names the client as keystoneauth does. Left to itself, oauth2 would try a wrong password in both ways,
-// and lock the user out twice as soon.
+// requestToken requests a token, and sends the client's credentials in the same way as keystoneauth. If the style were
+// not set, oauth2 would try both styles with a wrong password, and lock the user out after half as many logins.
 func (f *federation) requestToken(ctx context.Context, endpoint string) (*oauth2.Token, error) {
 	scopes, style := strings.Fields(cmp.Or(f.Scope, "openid profile")), oauth2.AuthStyleInHeader
 	if f.ClientSecret == "" {
@@ -90,8 +91,9 @@ func discover(ctx context.Context, client *http.Client, address string) (string,
 	return document.TokenEndpoint, nil
 }
 
-// providerError classifies an error of the provider. Only its own verdict (RFC 6749, section 5.2) is a denial. oauth2's
-// errors have the whole body in their text, so they are not kept as the cause.
+// providerError classifies an error from the identity provider. Only an OAuth error response (RFC 6749, section 5.2)
+// counts as a denial. The errors of oauth2 are not kept as the cause, because their text contains the whole response
+// body.
 func (c *connector) providerError(request string, err error) *cloud.Error {
 	out := &cloud.Error{Class: cloud.ErrUnavailable, Request: request}
 	var (

@@ -24,12 +24,13 @@ type grant struct {
 	catalog   []tokens.CatalogEntry
 	rights    rights
 
-	// renewAt is when a call renews the token before it is sent, expires when the token expires; both by our own clock.
+	// renewAt is the time from which a call renews the token before it sends its request. expires is when the token
+	// expires. Both are on the local clock.
 	renewAt, expires time.Time
 	// rejected is true after a service has returned 401 for the token.
 	rejected atomic.Bool
-	// granted is when the token was issued; replacesRejected is true if it replaced a rejected one.
-	granted          time.Time
+	// receivedAt is when the token came into use. replacesRejected is true if it replaced a rejected token.
+	receivedAt       time.Time
 	replacesRejected bool
 	// superseded is true once a replacement was requested. The tokenCache's lock guards it.
 	superseded bool
@@ -51,35 +52,35 @@ func (g *grant) setLifetime(issued, expires, now time.Time) {
 	g.renewAt = expires.Add(-min(renewAhead, expires.Sub(now)/4))
 }
 
-// alive reports whether the token can still be used.
-func (g *grant) alive(now time.Time) bool {
+// usable reports whether the token can still be used.
+func (g *grant) usable(now time.Time) bool {
 	return !g.rejected.Load() && now.Before(g.expires)
 }
 
 // fresh reports whether the token does not need renewal yet.
 func (g *grant) fresh(now time.Time) bool {
-	return g.alive(now) && (now.Before(g.renewAt) || !g.connector.credentials.renewable)
+	return g.usable(now) && (now.Before(g.renewAt) || !g.connector.credentials.renewable)
 }
 
 // minReauthInterval is the minimum time between two tokens that replace rejected ones.
 const minReauthInterval = 10 * time.Second
 
-// justReplaced reports whether this token has just replaced a rejected one. Another rejection is then not the token's
-// fault, and no reason to get a new one.
+// justReplaced reports whether this token replaced a rejected one less than minReauthInterval ago. If such a new token
+// is rejected too, the cause is not the token, and another one would not help.
 func (g *grant) justReplaced(now time.Time) bool {
-	return g.replacesRejected && now.Sub(g.granted) < minReauthInterval
+	return g.replacesRejected && now.Sub(g.receivedAt) < minReauthInterval
 }
 
 // catalogTTL is how long a catalog is trusted when it lacks a requested service.
 const catalogTTL = 5 * time.Minute
 
-// outdated reports whether the catalog is old enough that a missing service may have been added since.
-func (g *grant) outdated(now time.Time) bool { return now.Sub(g.granted) >= catalogTTL }
+// catalogOutdated reports whether the catalog is old enough that a missing service may have been added since.
+func (g *grant) catalogOutdated(now time.Time) bool { return now.Sub(g.receivedAt) >= catalogTTL }
 
 // unchosenRegions returns the regions that have the service, if there are several and none is configured.
-func (g *grant) unchosenRegions(of Service) []string {
-	if at := g.connector.place; at.region == "" {
-		if regions := of.regions(g.catalog, at); len(regions) > 1 {
+func (g *grant) unchosenRegions(service Service) []string {
+	if selector := g.connector.selector; selector.region == "" {
+		if regions := service.regions(g.catalog, selector); len(regions) > 1 {
 			return regions
 		}
 	}
@@ -87,29 +88,29 @@ func (g *grant) unchosenRegions(of Service) []string {
 }
 
 // serviceClient returns a client for one service in a region. It makes no request.
-func (g *grant) serviceClient(of Service, region string) (*gophercloud.ServiceClient, error) {
-	endpoint, err := g.endpoint(of, region)
+func (g *grant) serviceClient(service Service, region string) (*gophercloud.ServiceClient, error) {
+	endpoint, err := g.endpoint(service, region)
 	if err != nil {
 		return nil, err
 	}
 	return &gophercloud.ServiceClient{
-		ProviderClient: g.connector.session.services, Endpoint: endpoint, Type: of.Kind,
+		ProviderClient: g.connector.session.services, Endpoint: endpoint, Type: service.Kind,
 	}, nil
 }
 
 // endpoint returns the base URL of a service in a region: that of the catalog or, if it has none, that of clouds.yaml.
-func (g *grant) endpoint(of Service, region string) (string, error) {
-	at := place{region: region, access: g.connector.place.access}
-	if override := g.override(of, region); override != "" && of.find(g.catalog, at) == nil {
-		return of.versioned(override)
+func (g *grant) endpoint(service Service, region string) (string, error) {
+	selector := endpointSelector{region: region, endpointType: g.connector.selector.endpointType}
+	if override := g.override(service, region); override != "" && service.find(g.catalog, selector) == nil {
+		return service.versioned(override)
 	}
-	return of.endpoint(g.catalog, at)
+	return service.endpoint(g.catalog, selector)
 }
 
 // override returns the URL that clouds.yaml has for a service in a region, or "".
-func (g *grant) override(of Service, region string) string {
+func (g *grant) override(service Service, region string) string {
 	for _, o := range g.connector.overrides {
-		if o.Service == of.Kind && (o.Region == "" || o.Region == region) {
+		if o.Service == service.Kind && (o.Region == "" || o.Region == region) {
 			return g.urlOf(o)
 		}
 	}
@@ -121,8 +122,8 @@ func (g *grant) urlOf(o config.EndpointOverride) string {
 }
 
 // logOverride logs once whether the endpoint in use is the one that clouds.yaml has for the service.
-func (g *grant) logOverride(ctx context.Context, of Service, inUse string) {
-	o := lists.First(g.connector.overrides, func(o config.EndpointOverride) bool { return o.Service == of.Kind })
+func (g *grant) logOverride(ctx context.Context, service Service, inUse string) {
+	o := lists.First(g.connector.overrides, func(o config.EndpointOverride) bool { return o.Service == service.Kind })
 	if o == nil {
 		return
 	}
@@ -130,15 +131,15 @@ func (g *grant) logOverride(ctx context.Context, of Service, inUse string) {
 		return
 	}
 	message := "Using the endpoint override of clouds.yaml"
-	if override, _ := of.versioned(g.urlOf(*o)); override != inUse {
+	if override, _ := service.versioned(g.urlOf(*o)); override != inUse {
 		message = "WARNING: the endpoint override of clouds.yaml is ignored, because the catalog has the service"
 	}
-	klog.FromContext(ctx).Info(message, "service", of.Kind, "endpoint", inUse)
+	klog.FromContext(ctx).Info(message, "service", service.Kind, "endpoint", inUse)
 }
 
-// lists reports whether the URL belongs to an endpoint of the catalog or of clouds.yaml. The token is never sent
-// anywhere else.
-func (g *grant) lists(u *url.URL) bool {
+// isKnownEndpoint reports whether the URL has the scheme and host of an endpoint in the catalog or in clouds.yaml. The
+// token is never sent anywhere else.
+func (g *grant) isKnownEndpoint(u *url.URL) bool {
 	hasHost := func(endpoint string) bool {
 		known, err := url.Parse(endpoint)
 		return err == nil && known.Scheme == u.Scheme && known.Host == u.Host

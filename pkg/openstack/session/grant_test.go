@@ -52,7 +52,7 @@ func TestServiceClient_EndpointOverride(t *testing.T) {
 				t.Fatalf("got %+v, %v and the log\n%s", client, err, &log)
 			}
 			request, _ := http.NewRequestWithContext(ctx, http.MethodGet, client.Endpoint, nil)
-			if !granted.lists(request.URL) {
+			if !granted.isKnownEndpoint(request.URL) {
 				t.Errorf("the token is not sent to %s", request.URL)
 			}
 		})

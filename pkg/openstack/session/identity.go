@@ -6,22 +6,22 @@ import (
 	"strings"
 )
 
-// Identity is what Keystone says about the credentials.
+// Identity describes the user, project and permissions of the credentials, as Keystone reports them.
 type Identity struct {
-	// User is the ID of the user who has the roles: with a trust, the trustor.
+	// User is the ID of the user whose roles the token has. For a trust, that is the trustor.
 	User string
-	// Project is the ID, or "" for a token without one.
+	// Project is the project's ID, or "" if the token is not scoped to a project.
 	Project string
 	// Roles are sorted, and in lower case as oslo.policy compares them.
 	Roles []string
-	// Delegated: the token is that of an application credential or a trust.
+	// Delegated is true for the token of an application credential or a trust.
 	Delegated bool
-	// Allows reports whether the access rules have a call such as ("PUT", "/v2.0/ports/ID"), behind any prefix. It is nil
-	// without rules.
+	// Allows reports whether the access rules allow a call such as ("PUT", "/v2.0/ports/ID"), ignoring any path prefix.
+	// It is nil if the credentials have no access rules.
 	Allows func(method, path string) bool
 }
 
-// Identity logs in, unless there is a token.
+// Identity returns the identity of the current token. It logs in first if necessary.
 func (s *Session) Identity(ctx context.Context) (Identity, error) {
 	grant, err := s.keys.current(ctx)
 	if err != nil {

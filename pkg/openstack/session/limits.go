@@ -12,15 +12,15 @@ import (
 	"underlay/internal/cloud"
 )
 
-// Limits in bytes of JSON, for one response and for all pages of a list together. The large one is for what grows with
-// the project in the controller manager, whose Pod has 1 GiB: Neutron sends all ports in one response, about 12 MiB for
-// 20,000. The CSI controller has 256 MiB, and needs only the small one.
+// Size limits in bytes of JSON. Each applies to one response, and to all pages of a list together. largeLimit is for
+// the controller manager's lists that grow with the project: its Pod has 1 GiB of memory, and Neutron sends all ports
+// in one response, about 12 MiB for 20,000. The CSI controller has 256 MiB, and needs only smallLimit.
 const (
 	smallLimit = 32 << 20
 	largeLimit = 128 << 20
 )
 
-// Limits of a list whose entries or pages are too small for the limit in bytes to end it soon.
+// These limits end an endless list whose entries or pages are too small to reach the size limit soon.
 const (
 	maxEntries = 200_000
 	maxPages   = 5000
@@ -28,8 +28,8 @@ const (
 	maxIdlePages = 100
 )
 
-// usualBytes is more than a usual response has. An error's body is cut there.
-const usualBytes = 4 << 20
+// largeBodyThreshold is larger than any usual response. The body of an error response is truncated at this size.
+const largeBodyThreshold = 4 << 20
 
 // limit returns the limit for the service's responses and lists.
 func (s Service) limit() int64 {
@@ -53,8 +53,8 @@ func limitOf(ctx context.Context) int64 {
 	return smallLimit
 }
 
-// beyondLimit returns the error for a response or a list that is too long. The request is not retried.
-func beyondLimit(request, what string, limit int64, unit string) error {
+// errLimitExceeded returns the error for a response or a list that is too long. The request is not retried.
+func errLimitExceeded(request, what string, limit int64, unit string) error {
 	return &cloud.Error{
 		Class: cloud.ErrUnavailable, Request: request,
 		Message: fmt.Sprintf("the %s is longer than Underlay's limit of %d %s", what, limit, unit),
@@ -63,16 +63,18 @@ func beyondLimit(request, what string, limit int64, unit string) error {
 
 // bodyReader reads the bodies of responses into memory.
 type bodyReader struct {
-	// large is held while a body grows beyond usualBytes, so that many endless ones cost little more than one.
+	// large is held while a body larger than largeBodyThreshold is read. Such bodies are read one at a time, so that
+	// many endless responses use little more memory than one.
 	large sync.Mutex
 }
 
-// read returns the body in chunks: none is copied when the body grows, and each is released once it has been read.
+// read reads the response body into memory. It stores the body in chunks, so that nothing is copied as the body grows,
+// and each chunk is freed once the caller has read it.
 func (b *bodyReader) read(r *http.Request, response *http.Response) (io.Reader, error) {
 	limit, failed := limitOf(r.Context()), response.StatusCode >= http.StatusBadRequest
 	var body net.Buffers
-	size, err := readChunks(&body, response.Body, usualBytes)
-	if err != nil || size < usualBytes || failed {
+	size, err := readChunks(&body, response.Body, largeBodyThreshold)
+	if err != nil || size < largeBodyThreshold || failed {
 		return &body, err
 	}
 	if response.ContentLength <= limit {
@@ -82,7 +84,7 @@ func (b *bodyReader) read(r *http.Request, response *http.Response) (io.Reader, 
 			return &body, err
 		}
 	}
-	return nil, beyondLimit(requestName(r.Method, r.URL), "response", limit>>20, "MiB")
+	return nil, errLimitExceeded(requestName(r.Method, r.URL), "response", limit>>20, "MiB")
 }
 
 // readChunks appends at most n bytes to the body, and returns how many.

@@ -105,7 +105,7 @@ func TestList_MangledLinksAndEmptyPages(t *testing.T) {
 			t.Fatalf("got %v and %v, want a, b and e", ports, err)
 		}
 		for i, paging := range []url.Values{{}, {"limit": {"2"}, "marker": {"b"}}, {"marker": {"d"}}} {
-			if got, want := cloudy.Calls[i].URL.RawQuery, after(cloudy.Calls[0].URL.Query(), paging).Encode(); got != want {
+			if got, want := cloudy.Calls[i].URL.RawQuery, withParams(cloudy.Calls[0].URL.Query(), paging).Encode(); got != want {
 				t.Errorf("page %d: got the query %s, want %s", i+1, got, want)
 			}
 		}

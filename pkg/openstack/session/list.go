@@ -16,31 +16,31 @@ import (
 	"underlay/internal/cloud"
 )
 
-// maxReadings is how often a list is read that changes between its pages.
-const maxReadings = 3
+// maxListPasses is the number of attempts to read a list that changes between its pages.
+const maxListPasses = 3
 
-// List reads all pages of a collection of the controller manager by their links. T is a struct; entries with the same
-// field ID count once. The result is complete, or there is an error.
+// List reads all pages of a collection by following their links, with the controller manager's size limit. T must be a
+// struct. Entries with the same ID field are returned once. List returns either the complete collection or an error.
 func List[T any](ctx context.Context, client *gophercloud.ServiceClient, collection string, query url.Values, key string) ([]T, error) {
-	return list[T, T]{client: client, collection: collection, query: query, key: key, convert: whole[T]}.read(withLimit(ctx, largeLimit))
+	return list[T, T]{client: client, collection: collection, query: query, key: key, convert: keepEntry[T]}.read(withLimit(ctx, largeLimit))
 }
 
-func whole[T any](entry *T) *T { return entry }
+func keepEntry[T any](entry *T) *T { return entry }
 
-// list is a collection of T, and the way to read it into a slice of U.
+// list describes how to read a collection of T into a slice of U.
 type list[T, U any] struct {
 	client          *gophercloud.ServiceClient
 	collection, key string
 	query           url.Values
 	paging          Paging
-	// convert returns what the result has for an entry, or nil.
+	// convert returns the result's element for an entry, or nil to skip the entry.
 	convert func(*T) *U
 }
 
-// read reads all pages, and begins again if they do not fit together.
+// read reads all pages. It starts again if the collection changes between two pages.
 func (l list[T, U]) read(ctx context.Context) ([]U, error) {
 	for n := 1; ; n++ {
-		r := &reading[T, U]{list: l, seen: map[string]bool{}}
+		r := &listPass[T, U]{list: l, seen: map[string]bool{}}
 		err := r.run(ctx)
 		switch {
 		case err == nil:
@@ -48,8 +48,8 @@ func (l list[T, U]) read(ctx context.Context) ([]U, error) {
 		case errors.Is(err, errLoop) && l.client.Type == octaviaKind && !l.query.Has("limit"):
 			// With allow_sorting=false Octavia ignores markers. This limit lifts the page size, whatever it is
 			// (octavia/api/common/pagination.py, apply and _parse_limit).
-			l.query = after(l.query, url.Values{"limit": {"0"}})
-		case n < maxReadings && (errors.Is(err, errChanged) || r.pages > 0 && isMarkerGone(err)):
+			l.query = withParams(l.query, url.Values{"limit": {"0"}})
+		case n < maxListPasses && (errors.Is(err, errChanged) || r.pages > 0 && isMarkerGone(err)):
 		case n > 1 || r.pages > 0:
 			return nil, &laterPageError{err}
 		default:
@@ -58,27 +58,27 @@ func (l list[T, U]) read(ctx context.Context) ([]U, error) {
 	}
 }
 
-// isMarkerGone reports whether the error of a later page is that for a deleted marker: 400 from Nova and Octavia, 404
-// from Neutron and Cinder.
+// isMarkerGone reports whether an error for a page after the first means that the marker object was deleted. Nova and
+// Octavia return 400 for that, and Neutron and Cinder return 404.
 func isMarkerGone(err error) bool {
 	return gophercloud.ResponseCodeIs(err, http.StatusBadRequest) || gophercloud.ResponseCodeIs(err, http.StatusNotFound)
 }
 
-// reading is one pass over the pages of a list.
-type reading[T, U any] struct {
+// listPass is one pass over the pages of a list.
+type listPass[T, U any] struct {
 	list[T, U]
-	kept []*U // a growing slice of large structs would be copied again and again
+	kept []*U // pointers, so that large structs are not copied as the slice grows
 	// seen has the IDs of all entries, and distinct is their number, including those without an ID.
 	seen                       map[string]bool
 	distinct, pages, idlePages int
 	size                       int64
 }
 
-func (r *reading[T, U]) run(ctx context.Context) error {
+func (r *listPass[T, U]) run(ctx context.Context) error {
 	var first, before page
 	visited := map[position]bool{}
 	for at := new(position); at != nil; {
-		if err := r.mayContinue(visited[*at]); err != nil {
+		if err := r.checkProgress(visited[*at]); err != nil {
 			return err
 		}
 		visited[*at] = true
@@ -102,7 +102,7 @@ func (r *reading[T, U]) run(ctx context.Context) error {
 	return nil
 }
 
-func (r *reading[T, U]) result() []U {
+func (r *listPass[T, U]) result() []U {
 	all := slices.Grow([]U(nil), len(r.kept))
 	for _, entry := range r.kept {
 		all = append(all, *entry)
@@ -110,24 +110,25 @@ func (r *reading[T, U]) result() []U {
 	return all
 }
 
-// mayContinue returns an error for a list without end.
-func (r *reading[T, U]) mayContinue(visited bool) error {
+// checkProgress returns an error if the list appears to be endless. visited is true if the next page has been read
+// before.
+func (r *listPass[T, U]) checkProgress(visited bool) error {
 	switch {
 	case visited:
 		return errLoop
 	case r.pages == maxPages:
-		return r.beyond(maxPages, "pages")
+		return r.errExceeds(maxPages, "pages")
 	case r.idlePages == maxIdlePages:
-		return r.beyond(maxIdlePages, "pages in a row without a new entry")
+		return r.errExceeds(maxIdlePages, "pages in a row without a new entry")
 	}
 	return nil
 }
 
-func (r *reading[T, U]) beyond(limit int64, unit string) error {
-	return beyondLimit("GET /"+r.collection, "list", limit, unit)
+func (r *listPass[T, U]) errExceeds(limit int64, unit string) error {
+	return errLimitExceeded("GET /"+r.collection, "list", limit, unit)
 }
 
-func (r *reading[T, U]) path(query url.Values) string {
+func (r *listPass[T, U]) path(query url.Values) string {
 	if len(query) == 0 {
 		return r.collection
 	}
@@ -135,21 +136,21 @@ func (r *reading[T, U]) path(query url.Values) string {
 }
 
 // readPage adds the entries of one page.
-func (r *reading[T, U]) readPage(ctx context.Context, at position) (p page, err error) {
+func (r *listPass[T, U]) readPage(ctx context.Context, at position) (p page, err error) {
 	p.at = at
-	limit, idOf := limitOf(ctx), identify[T]()
+	limit, idOf := limitOf(ctx), idGetter[T]()
 	p.envelope, err = readPage(ctx, r.client, r.path(at.query(r.query)), r.key, func(entry *T, size int64) error {
 		p.entries, p.lastID = p.entries+1, idOf(entry)
 		switch {
 		case r.size+size > limit:
-			return r.beyond(limit>>20, "MiB")
+			return r.errExceeds(limit>>20, "MiB")
 		case p.lastID != "" && r.seen[p.lastID]:
 			return nil
 		case r.distinct == maxEntries:
-			return r.beyond(maxEntries, "entries")
+			return r.errExceeds(maxEntries, "entries")
 		}
-		r.seen[p.lastID], r.distinct, p.fresh = true, r.distinct+1, p.fresh+1
-		p.firstIsFresh = p.firstIsFresh || p.entries == 1
+		r.seen[p.lastID], r.distinct, p.newEntries = true, r.distinct+1, p.newEntries+1
+		p.firstIsNew = p.firstIsNew || p.entries == 1
 		if kept := r.convert(entry); kept != nil {
 			r.kept = append(r.kept, kept)
 		}
@@ -159,14 +160,14 @@ func (r *reading[T, U]) readPage(ctx context.Context, at position) (p page, err 
 		return p, err
 	}
 	r.pages, r.idlePages, r.size = r.pages+1, r.idlePages+1, r.size+p.size
-	if p.fresh > 0 {
+	if p.newEntries > 0 {
 		r.idlePages = 0
 	}
 	return p, nil
 }
 
-// identify returns a function for the field ID of an entry, which is "" for a type without one.
-func identify[T any]() func(*T) string {
+// idGetter returns a function that returns the ID field of an entry, or "" if T has no such field.
+func idGetter[T any]() func(*T) string {
 	field, found := reflect.TypeFor[T]().FieldByName("ID")
 	if !found {
 		return func(*T) string { return "" }
@@ -175,9 +176,10 @@ func identify[T any]() func(*T) string {
 }
 
 // next returns the page after p, or nil.
-func (r *reading[T, U]) next(ctx context.Context, p, before page) (*position, error) {
-	// Neutron links a previous page whenever it has a page size. It removes what its policy hides before it decides that a
-	// page is short, and so the last (neutron/pecan_wsgi/hooks, PolicyHook and QueryParametersHook).
+func (r *listPass[T, U]) next(ctx context.Context, p, before page) (*position, error) {
+	// Neutron may omit the link to the next page too early, because it removes the entries that its policy hides before
+	// it checks whether the page is full (neutron/pecan_wsgi/hooks, PolicyHook and QueryParametersHook). A link to the
+	// previous page shows that Neutron is paginating, so that there may be more pages.
 	pagedByNeutron := r.client.Type == neutronKind && p.previous != nil
 	switch {
 	case r.paging == ByOffsets:
@@ -185,24 +187,24 @@ func (r *reading[T, U]) next(ctx context.Context, p, before page) (*position, er
 	case pagedByNeutron && p.next == nil && p.entries == 0 && p.at.marker != "" && !p.at.guessed:
 		return nil, r.checkMarker(ctx, p.at.marker)
 	case pagedByNeutron, r.paging == ByMarkers:
-		return cmp.Or(p.linked(), p.afterLast()), nil
+		return cmp.Or(p.linkedPage(), p.afterLast()), nil
 	default:
-		return p.linked(), nil
+		return p.linkedPage(), nil
 	}
 }
 
-// checkMarker tells the end of a list from a deleted marker. For plugins that cannot page, Neutron answers both with an
-// empty page (neutron/api/api_common.py, PaginationEmulatedHelper).
-func (r *reading[T, U]) checkMarker(ctx context.Context, id string) error {
-	found, _, err := Page[struct{}](ctx, r.client, r.path(after(r.query, url.Values{"id": {id}})), r.key)
+// checkMarker returns errChanged if the marker object was deleted. For plugins without native pagination, Neutron
+// returns an empty page both then and at the end of the list (neutron/api/api_common.py, PaginationEmulatedHelper).
+func (r *listPass[T, U]) checkMarker(ctx context.Context, id string) error {
+	found, _, err := Page[struct{}](ctx, r.client, r.path(withParams(r.query, url.Values{"id": {id}})), r.key)
 	if err == nil && len(found) == 0 {
 		return errChanged
 	}
 	return err
 }
 
-// after returns a copy of the query in which the other parameters are set.
-func after(query, other url.Values) url.Values {
+// withParams returns a copy of query with the parameters of other set.
+func withParams(query, other url.Values) url.Values {
 	out := maps.Clone(query)
 	if out == nil {
 		out = url.Values{}
@@ -220,7 +222,7 @@ func (e *laterPageError) Error() string { return e.err.Error() }
 // Unwrap returns the page's error.
 func (e *laterPageError) Unwrap() error { return e.err }
 
-// Get reads one URL.
+// Get sends a GET request to the URL, and decodes the JSON response.
 func Get(ctx context.Context, client *gophercloud.ServiceClient, url string, into any) error {
 	response, err := client.Get(ctx, url, into, nil)
 	if err != nil {
@@ -249,8 +251,8 @@ func (c *Call) pageError(err error) error {
 	return c.Classify(err)
 }
 
-// CheckID refuses ids that would change the meaning of a URL: ids come from
-// annotations and configuration files too.
+// CheckID returns an error for an ID that is empty or would change the meaning of a URL. IDs need this check because
+// they may come from annotations and configuration files.
 func CheckID(id string) error {
 	for _, r := range id {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'

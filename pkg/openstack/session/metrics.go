@@ -10,9 +10,8 @@ import (
 	"underlay/internal/telemetry"
 )
 
-// The table of all metrics of this package. The first three have the names that
-// openstack-cloud-controller-manager gives them, so that dashboards keep working;
-// the label code is ours.
+// table describes all metrics of this package. The first three have the same names as in
+// openstack-cloud-controller-manager, so that existing dashboards keep working. Underlay adds the code label.
 var table = struct{ duration, requests, failures, reachable, lastAnswer, rejected telemetry.Metric }{
 	duration: telemetry.Metric{
 		Name: "openstack_api_request_duration_seconds", Type: "histogram", Labels: []string{"request"},

@@ -16,11 +16,11 @@ import (
 // without discovery; the version document is read only after the service has rejected it.
 type microversionCache struct {
 	mu sync.Mutex
-	// newest is by endpoint; an endpoint that was not queried is not in it.
+	// newest maps an endpoint to its newest microversion. It has only the endpoints whose version document was read.
 	newest map[string]int
 }
 
-func (m *microversionCache) of(endpoint string, wanted int) int {
+func (m *microversionCache) get(endpoint string, wanted int) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if newest, asked := m.newest[endpoint]; asked {
@@ -29,7 +29,7 @@ func (m *microversionCache) of(endpoint string, wanted int) int {
 	return wanted
 }
 
-func (m *microversionCache) settle(endpoint string, newest int) {
+func (m *microversionCache) set(endpoint string, newest int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.newest == nil {
@@ -46,66 +46,66 @@ func (m *microversionCache) forget() {
 
 // With runs one request to a service with the newest microversion that both sides support. request may run twice: a
 // service that rejects the microversion has done nothing.
-func (s *Session) With(ctx context.Context, of Service, request func(*gophercloud.ServiceClient) error) error {
-	return s.with(ctx, of, func(client *gophercloud.ServiceClient, _ int) error { return request(client) })
+func (s *Session) With(ctx context.Context, service Service, request func(*gophercloud.ServiceClient) error) error {
+	return s.with(ctx, service, func(client *gophercloud.ServiceClient, _ int) error { return request(client) })
 }
 
 // with is With, and also passes the microversion to the request.
-func (s *Session) with(ctx context.Context, of Service, request func(client *gophercloud.ServiceClient, minor int) error) error {
-	client, err := s.ServiceClient(ctx, of)
+func (s *Session) with(ctx context.Context, service Service, request func(client *gophercloud.ServiceClient, minor int) error) error {
+	client, err := s.ServiceClient(ctx, service)
 	if err != nil {
 		return err
 	}
-	if of.Minor == 0 {
-		return request(client, of.Oldest)
+	if service.Minor == 0 {
+		return request(client, service.Oldest)
 	}
-	minor := s.microversionCache.of(client.Endpoint, of.Minor)
-	client.Microversion = of.microversion(minor)
+	minor := s.microversionCache.get(client.Endpoint, service.Minor)
+	client.Microversion = service.microversion(minor)
 	err = request(client, minor)
 	if !gophercloud.ResponseCodeIs(err, http.StatusNotAcceptable) {
 		return err
 	}
-	if minor, err = s.negotiate(ctx, of, client); err != nil {
+	if minor, err = s.negotiate(ctx, service, client); err != nil {
 		return err
 	}
-	client.Microversion = of.microversion(minor)
+	client.Microversion = service.microversion(minor)
 	return request(client, minor)
 }
 
 // Minor returns the microversion that is currently used for a service. Before the first call, and as long as the
 // service accepts it, that is the newest one that we support.
-func (s *Session) Minor(ctx context.Context, of Service) (int, error) {
-	client, err := s.ServiceClient(ctx, of)
+func (s *Session) Minor(ctx context.Context, service Service) (int, error) {
+	client, err := s.ServiceClient(ctx, service)
 	if err != nil {
 		return 0, err
 	}
-	if of.Minor == 0 {
-		return of.Oldest, nil
+	if service.Minor == 0 {
+		return service.Oldest, nil
 	}
-	return s.microversionCache.of(client.Endpoint, of.Minor), nil
+	return s.microversionCache.get(client.Endpoint, service.Minor), nil
 }
 
-// Renegotiate is Minor, but asks a service that was older than preferred for its version again: it may have been
-// upgraded since.
-func (s *Session) Renegotiate(ctx context.Context, of Service) (int, error) {
-	client, err := s.ServiceClient(ctx, of)
+// Renegotiate returns the microversion to use for a service. If the cached one is below the newest that Underlay
+// supports, it reads the version document again, because the service may have been upgraded.
+func (s *Session) Renegotiate(ctx context.Context, service Service) (int, error) {
+	client, err := s.ServiceClient(ctx, service)
 	if err != nil {
 		return 0, err
 	}
-	if s.microversionCache.of(client.Endpoint, of.Minor) == of.Minor {
-		return max(of.Minor, of.Oldest), nil
+	if s.microversionCache.get(client.Endpoint, service.Minor) == service.Minor {
+		return max(service.Minor, service.Oldest), nil
 	}
-	return s.negotiate(ctx, of, client)
+	return s.negotiate(ctx, service, client)
 }
 
 // negotiate returns the newest microversion that both sides support, and uses it from now on.
-func (s *Session) negotiate(ctx context.Context, of Service, client *gophercloud.ServiceClient) (int, error) {
-	newest, err := s.ask(ctx, of, client)
+func (s *Session) negotiate(ctx context.Context, service Service, client *gophercloud.ServiceClient) (int, error) {
+	newest, err := s.readMaxMicroversion(ctx, service, client)
 	if err != nil {
 		return 0, err
 	}
-	s.microversionCache.settle(client.Endpoint, newest)
-	return min(newest, of.Minor), nil
+	s.microversionCache.set(client.Endpoint, newest)
+	return min(newest, service.Minor), nil
 }
 
 // microversion formats a minor version with the service's major version: "2.90" for a service at v2.1, "3.71" for one
@@ -115,15 +115,15 @@ func (s Service) microversion(minor int) string {
 	return fmt.Sprintf("%s.%d", major, minor)
 }
 
-// ask reads the newest microversion that a service supports from its version document, which is at the versioned URL
-// without a project ID. Nova returns one object, Cinder a list of one (nova/api/openstack/compute/versions.py,
-// cinder/api/versions.py).
-func (s *Session) ask(ctx context.Context, of Service, client *gophercloud.ServiceClient) (int, error) {
-	op := Operation{Name: strings.ReplaceAll(of.Kind, "-", "_") + "_version_get", Method: http.MethodGet}
-	ctx, created := s.Begin(ctx, op)
+// readMaxMicroversion reads the newest microversion that a service supports from its version document, which is at the
+// versioned URL without a project ID. Nova returns one object, and Cinder a list of one
+// (nova/api/openstack/compute/versions.py, cinder/api/versions.py).
+func (s *Session) readMaxMicroversion(ctx context.Context, service Service, client *gophercloud.ServiceClient) (int, error) {
+	op := Operation{Name: strings.ReplaceAll(service.Kind, "-", "_") + "_version_get", Method: http.MethodGet}
+	ctx, call := s.Begin(ctx, op)
 	root, err := url.Parse(client.Endpoint)
 	if err != nil {
-		return 0, created.Classify(err)
+		return 0, call.Classify(err)
 	}
 	before, from := splitVersion(root.Path)
 	version, _, _ := strings.Cut(from, "/")
@@ -136,16 +136,16 @@ func (s *Session) ask(ctx context.Context, of Service, client *gophercloud.Servi
 	plain := *client
 	plain.Microversion = "" // the document must be readable before the microversion is known
 	if err := Get(ctx, &plain, root.String(), &resp); err != nil {
-		return 0, created.Classify(err)
+		return 0, call.Classify(err)
 	}
-	newest := of.Oldest // the version of a service that reports no microversions
+	newest := service.Oldest // the version of a service that reports no microversions
 	for _, one := range append(resp.Versions, resp.Version) {
 		var major, minor int
-		if _, err := fmt.Sscanf(one.Version, "%d.%d", &major, &minor); err == nil && of.microversion(minor) == one.Version {
+		if _, err := fmt.Sscanf(one.Version, "%d.%d", &major, &minor); err == nil && service.microversion(minor) == one.Version {
 			newest = max(newest, minor)
 		}
 	}
-	klog.FromContext(ctx).Info("The "+of.Kind+" API is older than preferred", "version", of.microversion(min(newest, of.Minor)),
-		"preferred", of.microversion(of.Minor))
+	klog.FromContext(ctx).Info("The "+service.Kind+" API is older than preferred", "version", service.microversion(min(newest, service.Minor)),
+		"preferred", service.microversion(service.Minor))
 	return newest, nil
 }

@@ -19,7 +19,7 @@ type observe struct {
 
 // RoundTrip implements http.RoundTripper.
 func (o *observe) RoundTrip(r *http.Request) (*http.Response, error) {
-	created, begun := callOf(r), time.Now()
+	call, begun := callOf(r), time.Now()
 	response, err := o.next.RoundTrip(r)
 	took := time.Since(begun)
 
@@ -28,18 +28,18 @@ func (o *observe) RoundTrip(r *http.Request) (*http.Response, error) {
 		status, id = response.StatusCode, requestID(response.Header)
 		code = strconv.Itoa(status)
 	}
-	requestDuration.WithLabelValues(created.Name).Observe(took.Seconds())
-	requestsTotal.WithLabelValues(created.Name, code).Inc()
+	requestDuration.WithLabelValues(call.Name).Observe(took.Seconds())
+	requestsTotal.WithLabelValues(call.Name, code).Inc()
 	if status == 0 || status >= http.StatusBadRequest {
-		requestErrorsTotal.WithLabelValues(created.Name, code).Inc()
+		requestErrorsTotal.WithLabelValues(call.Name, code).Inc()
 	}
-	o.reachability.note(status, err)
+	o.reachability.record(status, err)
 
 	level := 5
-	if created.Write() {
+	if call.Write() {
 		level = 4
 	}
-	klog.FromContext(r.Context()).V(level).Info("Request", "request", created.Name, "method", r.Method,
+	klog.FromContext(r.Context()).V(level).Info("Request", "request", call.Name, "method", r.Method,
 		"path", r.URL.Path, "code", code, "seconds", took.Seconds(), "requestID", id, "err", err)
 	return response, err
 }
@@ -53,19 +53,19 @@ func requestID(header http.Header) string {
 	return header.Get("X-Compute-Request-Id")
 }
 
-// reachability records when the cloud last responded. It updates the metrics only while Run keeps them current: a
-// standby replica may check the cloud just once, on an operator's request.
+// reachability records when the cloud last responded. It updates the metrics only once Run has started. Otherwise they
+// would go stale on a standby replica, which may call the cloud just once, on an operator's request.
 type reachability struct {
-	mu    sync.Mutex
-	last  time.Time
-	tells bool
+	mu             sync.Mutex
+	last           time.Time
+	metricsEnabled bool
 	// rejected is true while this session is counted in cloudsRejecting.
 	rejected bool
 }
 
-// note records the result of an attempt. A proxy's response for a dead service does not count as reachable, and a
+// record records the result of an attempt. A proxy's response for a dead service does not count as reachable, and a
 // cancelled call says nothing about the cloud.
-func (r *reachability) note(status int, err error) {
+func (r *reachability) record(status int, err error) {
 	switch {
 	case errors.Is(err, context.Canceled):
 	case status == 0, status == http.StatusBadGateway,
@@ -83,7 +83,7 @@ func (r *reachability) note(status int, err error) {
 func (r *reachability) setGauge(reachable float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.tells {
+	if !r.metricsEnabled {
 		return
 	}
 	cloudReachable.Set(reachable)
@@ -96,7 +96,7 @@ func (r *reachability) setGauge(reachable float64) {
 func (r *reachability) setRejected(rejected bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.tells || r.rejected == rejected {
+	if !r.metricsEnabled || r.rejected == rejected {
 		return
 	}
 	r.rejected = rejected
@@ -107,17 +107,17 @@ func (r *reachability) setRejected(rejected bool) {
 	}
 }
 
-// begin enables the metrics. If the cloud has not been called yet, its silence is counted from now.
+// begin enables the metrics. If the cloud has never responded, the time since its last response is counted from now.
 func (r *reachability) begin() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.tells = true
+	r.metricsEnabled = true
 	if r.last.IsZero() {
 		r.last = time.Now()
 	}
 }
 
-// sinceLastAnswer returns how long the cloud has not responded, or has not been called.
+// sinceLastAnswer returns the time since the cloud last responded, or since begin if it never has.
 func (r *reachability) sinceLastAnswer() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,10 +12,11 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 )
 
-// envelope is what a page says beside its entries.
+// envelope has the fields of a page other than its entries.
 type envelope struct {
-	// next and previous are the queries of its links, nil without the link. The rest of a link is never used: a service
-	// behind a proxy often does not know its own URL, and the token must go to no other.
+	// next and previous are the query parameters of the page's links, or nil if there is no such link. The rest of a
+	// link is never used, because a service behind a proxy often does not know its own URL, and the token must not be
+	// sent to any other.
 	next, previous url.Values
 	// total is the length of the whole list, which only Barbican reports.
 	total *int
@@ -26,10 +27,10 @@ type envelope struct {
 // Page reads one page and returns the query of its link to the next one, or nil.
 func Page[T any](ctx context.Context, client *gophercloud.ServiceClient, path, key string) ([]T, url.Values, error) {
 	var entries []T
-	around, err := readPage(ctx, client, path, key, func(entry *T, _ int64) error {
+	meta, err := readPage(ctx, client, path, key, func(entry *T, _ int64) error {
 		if len(entries) == maxEntries {
 			collection, _, _ := strings.Cut(path, "?")
-			return beyondLimit("GET /"+collection, "list", maxEntries, "entries")
+			return errLimitExceeded("GET /"+collection, "list", maxEntries, "entries")
 		}
 		entries = append(entries, *entry)
 		return nil
@@ -37,56 +38,57 @@ func Page[T any](ctx context.Context, client *gophercloud.ServiceClient, path, k
 	if err != nil {
 		return nil, nil, err
 	}
-	return entries, around.next, nil
+	return entries, meta.next, nil
 }
 
-// readPage requests one page and passes each entry to add, with the number of bytes up to its end.
+// readPage requests one page and calls add with each entry and the byte offset in the response body at which that
+// entry ends.
 func readPage[T any](ctx context.Context, client *gophercloud.ServiceClient, path, key string, add func(*T, int64) error) (envelope, error) {
 	response, err := client.Get(ctx, client.ServiceURL(path), nil, &gophercloud.RequestOpts{KeepResponseBody: true})
 	if err != nil {
 		return envelope{}, err
 	}
 	defer func() { _ = response.Body.Close() }() // it is in memory
-	around, err := decodePage(response.Body, key, add)
+	meta, err := decodePage(response.Body, key, add)
 	if err != nil {
 		return envelope{}, fmt.Errorf("read list of %s: %w", key, err)
 	}
-	return around, nil
+	return meta, nil
 }
 
 // decodePage decodes entry by entry, so that there is never a second copy of a large page.
-func decodePage[T any](body io.Reader, key string, add func(*T, int64) error) (around envelope, err error) {
+func decodePage[T any](body io.Reader, key string, add func(*T, int64) error) (meta envelope, err error) {
 	in, found := json.NewDecoder(body), false
 	if first, err := in.Token(); err != nil || first != json.Delim('{') {
-		return around, errors.New("the response is not a JSON object")
+		return meta, errors.New("the response is not a JSON object")
 	}
 	for in.More() {
 		name, err := in.Token()
 		if err != nil {
-			return around, err
+			return meta, err
 		}
 		switch name {
 		case key:
 			found, err = true, decodeEntries(in, add)
 		case key + "_links", strings.TrimSuffix(key, "s") + "_links": // Cinder has group_links and volume_type_links
-			err = around.decodeLinks(in)
+			err = meta.decodeLinks(in)
 		case "total":
-			err = in.Decode(&around.total)
+			err = in.Decode(&meta.total)
 		default:
 			err = in.Decode(new(json.RawMessage))
 		}
 		if err != nil {
-			return around, err
+			return meta, err
 		}
 	}
 	if _, err := in.Token(); err != nil {
-		return around, fmt.Errorf("the response is cut off: %w", err)
+		return meta, fmt.Errorf("the response is cut off: %w", err)
 	}
 	if !found {
-		return around, fmt.Errorf("the response has no %q", key)
+		return meta, fmt.Errorf("the response has no %q", key)
 	}
-	around.size = in.InputOffset()
-	return around, nil
+	meta.size = in.InputOffset()
+	return meta, nil
 }
 
 func decodeEntries[T any](in *json.Decoder, add func(*T, int64) error) error {

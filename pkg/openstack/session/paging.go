@@ -6,22 +6,22 @@ import (
 	"strconv"
 )
 
-// Paging is how a list continues after a page. No rule needs to know the page size, which each service's operator
-// chooses. Nor does Underlay ask for one: with pagination_max_limit=-1 Octavia turns any limit into -1, which its
-// database refuses (octavia/api/common/pagination.py, _parse_limit).
+// Paging selects how the next page of a list is found. No method depends on the page size, which each service's
+// operator chooses. Underlay does not request a page size either, because with pagination_max_limit=-1 Octavia turns
+// any limit into -1, which its database rejects (octavia/api/common/pagination.py, _parse_limit).
 type Paging int
 
 const (
 	// ByLinks follows the links to the next page.
 	ByLinks Paging = iota
-	// ByMarkers is for lists that may go on without such a link. It asks for what follows the last entry, until nothing
-	// does.
+	// ByMarkers is for lists that may have more pages although there is no link. It requests the entries after the last
+	// one, until a page has no new entry.
 	ByMarkers
 	// ByOffsets is for lists that take no marker.
 	ByOffsets
 )
 
-// The services that have rules of their own.
+// The types of the services that need special handling.
 const (
 	neutronKind = "network"
 	octaviaKind = "load-balancer"
@@ -40,14 +40,15 @@ var (
 type position struct {
 	marker, limit string
 	offset        int
-	// guessed is true if no link has promised the page.
+	// guessed is true if no link pointed to the page, so it may not exist.
 	guessed bool
-	// overlaps is true if the page must begin with an entry that is known.
+	// overlaps is true if the page must begin with an entry that was already read.
 	overlaps bool
 }
 
-// query returns the list's own query for this page. Nothing else is taken from links: Octavia's drop the filters
-// (_make_links), and Nova's keep one value of a repeated parameter (nova/api/openstack/common.py, _get_next_link).
+// query returns the list's original query with the paging parameters for this page. No other parameter is taken from a
+// link, because Octavia's links drop the filters (_make_links), and Nova's keep only one value of a repeated parameter
+// (nova/api/openstack/common.py, _get_next_link).
 func (at position) query(own url.Values) url.Values {
 	paging := url.Values{}
 	if at.marker != "" {
@@ -59,32 +60,32 @@ func (at position) query(own url.Values) url.Values {
 	if at.offset > 0 {
 		paging.Set("offset", strconv.Itoa(at.offset))
 	}
-	return after(own, paging)
+	return withParams(own, paging)
 }
 
-// page is what the rules need to know about a page.
+// page has the facts about a page that determine which page is read next.
 type page struct {
 	envelope
 	at position
-	// entries is their number, fresh that of those which no earlier page had.
-	entries, fresh int
-	firstIsFresh   bool
-	lastID         string
+	// entries is the number of entries on the page. newEntries counts those that were on no earlier page.
+	entries, newEntries int
+	firstIsNew          bool
+	lastID              string
 }
 
-// linked returns the page that the link leads to, or nil.
-func (p page) linked() *position {
-	// An Octavia without a page size has sent everything. It links a next page all the same, with a limit that it
-	// refuses itself.
+// linkedPage returns the page that the link leads to, or nil.
+func (p page) linkedPage() *position {
+	// If Octavia has no page size, it returns all entries at once. It still links to a next page, with limit=None,
+	// which it would reject.
 	if p.next == nil || p.next.Get("limit") == "None" {
 		return nil
 	}
 	return &position{marker: p.next.Get(markerKey), limit: pageSize(p.next)}
 }
 
-// afterLast returns the page after the last entry, or nil if this page has brought nothing.
+// afterLast returns the position after this page's last entry, or nil if the page had no new entry.
 func (p page) afterLast() *position {
-	if p.fresh == 0 || p.lastID == "" {
+	if p.newEntries == 0 || p.lastID == "" {
 		return nil
 	}
 	return &position{marker: p.lastID, limit: pageSize(p.previous), guessed: true}
@@ -98,16 +99,17 @@ func pageSize(link url.Values) string {
 	return ""
 }
 
-// atNextOffset returns the page after this one, or nil. It begins with the last entry of this one: if it does not,
-// entries have moved up. Nova counts disks that it does not show, so that its pages may overlap by more
-// (nova/api/openstack/compute/volume_attachments.py, index).
+// atNextOffset returns the position of the next page by offset, or nil at the end of the list. Consecutive pages
+// overlap by one entry. If a page does not begin with a known entry, an earlier entry was deleted and others may have
+// been skipped, so it returns errChanged. Nova's pages may overlap by more, because its offset counts disks that it
+// does not show (nova/api/openstack/compute/volume_attachments.py, index).
 func (p page) atNextOffset(before page) (*position, error) {
 	shrunk := p.total != nil && before.total != nil && *p.total < *before.total
-	if shrunk || p.at.overlaps && (p.firstIsFresh || p.entries == 0) {
+	if shrunk || p.at.overlaps && (p.firstIsNew || p.entries == 0) {
 		return nil, errChanged
 	}
 	switch {
-	case p.total != nil && p.at.offset+p.entries >= *p.total, p.total == nil && p.fresh == 0:
+	case p.total != nil && p.at.offset+p.entries >= *p.total, p.total == nil && p.newEntries == 0:
 		return nil, nil
 	case p.entries > 1:
 		return &position{offset: p.at.offset + p.entries - 1, overlaps: true}, nil

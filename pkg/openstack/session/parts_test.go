@@ -80,7 +80,7 @@ func TestEndpoint(t *testing.T) {
 		name    string
 		service Service
 		catalog []tokens.CatalogEntry
-		place   place
+		place   endpointSelector
 		want    string
 		message string
 	}{
@@ -102,12 +102,12 @@ func TestEndpoint(t *testing.T) {
 			catalog: []tokens.CatalogEntry{entry("network", at("public", "R", "https://gw/v1/network"))}, want: "https://gw/v1/network/v2.0/"},
 		{name: "one region, twice", service: network,
 			catalog: []tokens.CatalogEntry{entry("network", at("public", "R", "http://a"), at("public", "R", "http://b"))}, want: "http://a/v2.0/"},
-		{name: "internal, of a region", service: network, place: place{region: "B", access: "internal"},
+		{name: "internal, of a region", service: network, place: endpointSelector{region: "B", endpointType: "internal"},
 			catalog: []tokens.CatalogEntry{entry("image", at("internal", "B", "http://x")), entry("network",
 				at("internal", "A", "http://a"), at("public", "B", "http://b"), at("internal", "B", "http://c"))}, want: "http://c/v2.0/"},
-		{name: "access as OpenStack's older clients spell it", service: network, place: place{access: "adminURL"},
+		{name: "access as OpenStack's older clients spell it", service: network, place: endpointSelector{endpointType: "adminURL"},
 			catalog: []tokens.CatalogEntry{entry("network", at("public", "R", "http://a"), at("admin", "R", "http://b"))}, want: "http://b/v2.0/"},
-		{name: "wrong region", service: network, place: place{region: "RegionTwo"},
+		{name: "wrong region", service: network, place: endpointSelector{region: "RegionTwo"},
 			catalog: []tokens.CatalogEntry{entry("network", at("public", "RegionOne", "http://a"))},
 			message: `in region "RegionTwo"; it has ["RegionOne"]`},
 		{name: "no such service", service: compute, message: `no public endpoint of the service "compute"`},

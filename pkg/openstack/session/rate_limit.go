@@ -18,6 +18,9 @@ import (
 // an error.
 const maxRetryAfter = time.Minute
 
+// minQueuePause is the shortest pause after a 429 if the requests in flight are limited.
+const minQueuePause = time.Second
+
 // rateLimiter limits the rate of requests to each service, so that one cluster never uses the whole API budget of its
 // project, and sends a service nothing while that service has asked for a pause (429 with Retry-After). Requests to one
 // service never delay those to another.
@@ -25,14 +28,17 @@ type rateLimiter struct {
 	next   http.RoundTripper
 	rates  *rates
 	pauses *pauses
+	jitter func(ceiling time.Duration) time.Duration
 }
 
-// rates are the limits, one per service.
+// rates holds a rate limiter for each service.
 type rates struct {
 	perSecond rate.Limit
 	burst     int
-	mu        sync.Mutex
-	limiters  map[string]*admission
+	// maxInFlight is Options.MaxInFlight. It never changes.
+	maxInFlight int
+	mu          sync.Mutex
+	limiters    map[string]*admission
 }
 
 func newRates(perSecond float64, burst int) *rates {
@@ -50,13 +56,13 @@ func (r *rates) change(perSecond float64, burst int) {
 	}
 }
 
-// of returns the limiter of one service.
-func (r *rates) of(service string) *admission {
+// forService returns the limiter of one service.
+func (r *rates) forService(service string) *admission {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	limiter := r.limiters[service]
 	if limiter == nil {
-		limiter = newAdmission(r.perSecond, r.burst)
+		limiter = newAdmission(r.perSecond, r.burst, r.maxInFlight)
 		r.limiters[service] = limiter
 	}
 	return limiter
@@ -68,28 +74,44 @@ func (l *rateLimiter) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := l.pauses.wait(r.Context(), service); err != nil {
 		return nil, &sendError{err: err}
 	}
-	done, err := l.rates.of(service).admit(r)
+	done, err := l.rates.forService(service).admit(r)
 	if err != nil {
 		return nil, &sendError{err: &cloud.Error{
 			Class: cloud.ErrUnavailable, Request: requestName(r.Method, r.URL),
 			Message: "the client-side rate limit would delay the request past its deadline", Cause: err,
 		}}
 	}
-	response, err := l.next.RoundTrip(r)
-	done(isProjectBusy(response))
-	if err == nil && response.StatusCode == http.StatusTooManyRequests {
-		l.pauses.ask(service, retryAfter(response.Header, time.Now()))
+	if l.rates.maxInFlight > 0 { // a pause may have begun while the request waited for a slot
+		if err := l.pauses.wait(r.Context(), service); err != nil {
+			done(false)
+			return nil, &sendError{err: err}
+		}
 	}
+	response, err := l.next.RoundTrip(r)
+	if isThrottled(response) {
+		l.pauses.add(service, l.pauseAfter(response))
+	}
+	done(isProjectBusy(response))
 	return response, err
 }
 
-// pauses are the times until which services want no requests.
+// pauseAfter returns how long to send nothing to a service that has answered 429. A queue of requests pauses even
+// without Retry-After. Its pause varies, so that services that share one rate limit take turns.
+func (l *rateLimiter) pauseAfter(response *http.Response) time.Duration {
+	pause := retryAfter(response.Header, time.Now())
+	if l.rates.maxInFlight > 0 {
+		return max(pause, minQueuePause) + l.jitter(firstBackoff)
+	}
+	return pause
+}
+
+// pauses records, for each service, the time until which it has asked not to receive requests.
 type pauses struct {
 	mu    sync.Mutex
 	until map[string]time.Time
 }
 
-func (p *pauses) ask(service string, pause time.Duration) {
+func (p *pauses) add(service string, pause time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.until == nil {
@@ -100,7 +122,7 @@ func (p *pauses) ask(service string, pause time.Duration) {
 	}
 }
 
-// wait returns when the service may be called again.
+// wait blocks until the service may be called again.
 func (p *pauses) wait(ctx context.Context, service string) error {
 	for {
 		p.mu.Lock()

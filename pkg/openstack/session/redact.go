@@ -18,10 +18,10 @@ import (
 // in its responses.
 type secrets struct {
 	mu sync.Mutex
-	// credentials and tokens are the latest ones, newest last: a request that was sent before a change may still fail
-	// after it.
+	// credentials and tokens have the most recent values, newest last. Replaced values are kept for a while, because a
+	// request that was sent before a change may fail after it.
 	credentials, tokens []string
-	cut                 *strings.Replacer
+	replacer            *strings.Replacer
 }
 
 const (
@@ -44,17 +44,17 @@ func (s *secrets) keep(into *[]string, limit int, values []string) {
 		}
 	}
 	*into = (*into)[max(0, len(*into)-limit):]
-	s.cut = nil
+	s.replacer = nil
 }
 
 // redactJSON removes the secrets from the values of a response.
 func (s *secrets) redactJSON(body []byte) []byte { return text.MapJSON(body, s.redact) }
 
-// encoded matches a long run of base64, in either alphabet and with its escapes in JSON and URLs.
-var encoded = regexp.MustCompile(`[\w+/\\%-]{100,}=*`)
+// base64Run matches a long run of base64, in either alphabet and with its escapes in JSON and URLs.
+var base64Run = regexp.MustCompile(`[\w+/\\%-]{100,}=*`)
 
-// maskEncoded masks what looks like a key, a PKCS #12 bundle or a token that is not ours, also a part of one. Unlike
-// long names and paths, these have many capitals.
+// maskEncoded masks a base64 string that looks like all or part of a key, a PKCS #12 bundle or an unknown token. It
+// distinguishes these from long names and paths by their many capital letters.
 func maskEncoded(run string) string {
 	capitals := 0
 	for _, r := range run {
@@ -68,21 +68,22 @@ func maskEncoded(run string) string {
 	return text.Mask
 }
 
-// redact removes the secrets from a message. It must come before any shortening, after which a secret is not found.
+// redact removes the secrets from a message. Call it before shortening the message, because a truncated secret is not
+// recognized.
 func (s *secrets) redact(message string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cut == nil {
-		s.cut = replacer(append(slices.Clone(s.credentials), s.tokens...))
+	if s.replacer == nil {
+		s.replacer = newSecretReplacer(append(slices.Clone(s.credentials), s.tokens...))
 	}
-	return encoded.ReplaceAllStringFunc(text.Redact(s.cut.Replace(message)), maskEncoded)
+	return base64Run.ReplaceAllStringFunc(text.Redact(s.replacer.Replace(message)), maskEncoded)
 }
 
-// pythonRepr escapes as the services do when they quote a value that they reject.
+// pythonRepr escapes a value as Python's repr does, which the services use to quote a value that they reject.
 var pythonRepr = strings.NewReplacer(`\`, `\\`, `'`, `\'`)
 
-// spell returns a value in the encodings that bodies, URLs and error messages use.
-func spell(value string) []string {
+// encodingsOf returns a value in the encodings that bodies, URLs and error messages use.
+func encodingsOf(value string) []string {
 	all := []string{value, url.QueryEscape(value), url.PathEscape(value), html.EscapeString(value), pythonRepr.Replace(value), strings.ReplaceAll(value, `\`, `\\`)}
 	inJSON, _ := json.Marshal(value) // a string can always be encoded
 	for _, quoted := range []string{string(inJSON), strconv.Quote(value), strconv.QuoteToASCII(value)} {
@@ -91,11 +92,11 @@ func spell(value string) []string {
 	return all
 }
 
-// replacer finds secrets in all their spellings.
-func replacer(values []string) *strings.Replacer {
+// newSecretReplacer returns a Replacer that masks the values in all their encodings.
+func newSecretReplacer(values []string) *strings.Replacer {
 	spellings := map[string]bool{}
 	for _, value := range values {
-		for _, spelling := range spell(value) {
+		for _, spelling := range encodingsOf(value) {
 			spellings[spelling] = true
 		}
 	}

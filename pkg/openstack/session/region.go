@@ -17,24 +17,25 @@ import (
 	"underlay/internal/sharedread"
 )
 
-// Node identifies the server of a cluster's node, as far as the node tells.
+// Node has the data of a Kubernetes Node that may identify its server.
 type Node struct {
 	Name string
 	// ServerIDs are the UUIDs that the server may have, the most likely first. Empty ones are ignored.
 	ServerIDs []string
-	// Served is true if a controller manager without a configured region may have written the node's provider ID.
+	// Served is true if the node has a provider ID without a region. A controller manager without a configured region
+	// may have initialized such a node.
 	Served bool
 }
 
 const (
 	// regionSearchTimeout bounds the wait for the cluster and for each region: one that is down must not stop the others.
 	regionSearchTimeout = 15 * time.Second
-	// regionSearchPeriod is how long a search counts that has not found a node's server.
-	regionSearchPeriod = 15 * time.Second
-	// regionGuessPeriod is the same if the search has chosen a region by the project's other servers.
-	regionGuessPeriod = 5 * time.Minute
-	// serversAskedByID is how many servers are looked up in a region that does not allow a list.
-	serversAskedByID = 10
+	// failedSearchMaxAge is how long the result of a search that chose no region is cached.
+	failedSearchMaxAge = 15 * time.Second
+	// guessedRegionMaxAge is how long a region is cached that was chosen without finding a node's server by ID.
+	guessedRegionMaxAge = 5 * time.Minute
+	// maxServerLookups is the number of servers that are looked up by ID in a region that denies the list of servers.
+	maxServerLookups = 10
 )
 
 var (
@@ -48,9 +49,9 @@ type regionChoice struct {
 	region string
 	// reason says why the region was chosen or, without a region, why none was.
 	reason string
-	// proven: the region has a node's server, so the choice is final.
+	// proven is true if the choice is final, as it is when the region has a node's server.
 	proven bool
-	// retry: the reason may pass.
+	// retry is true if no region was chosen for a reason that may be temporary.
 	retry bool
 }
 
@@ -69,13 +70,13 @@ func newRegionFinder(s *Session) *regionFinder {
 	return f
 }
 
-// find returns the region of the nodes for a service that the catalog has in several.
-func (f *regionFinder) find(ctx context.Context, of Service, regions []string) (string, error) {
-	maxAge := regionSearchPeriod
+// find returns the region of the cluster's nodes. It is called for a service that the catalog lists in several regions.
+func (f *regionFinder) find(ctx context.Context, service Service, regions []string) (string, error) {
+	maxAge := failedSearchMaxAge
 	if last, ok := f.choice.Peek(forever); ok && last.proven {
 		maxAge = forever
 	} else if ok && last.region != "" {
-		maxAge = regionGuessPeriod
+		maxAge = guessedRegionMaxAge
 	}
 	choice, err := f.choice.Get(ctx, maxAge)
 	if err != nil || choice.region != "" {
@@ -85,18 +86,18 @@ func (f *regionFinder) find(ctx context.Context, of Service, regions []string) (
 	if choice.retry {
 		class = cloud.ErrUnavailable
 	}
-	return "", &cloud.Error{Class: class, Request: "find " + of.Kind, Message: fmt.Sprintf(
+	return "", &cloud.Error{Class: class, Request: "find " + service.Kind, Message: fmt.Sprintf(
 		"the catalog has the service %q in the regions %q: set region in [Global] of cloud.conf to the region of the nodes, because %s",
-		of.Kind, regions, choice.reason)}
+		service.Kind, regions, choice.reason)}
 }
 
-// search chooses by the servers that the project has in each region.
+// search chooses a region by the servers that the project has in each one.
 func (f *regionFinder) search(ctx context.Context) (regionChoice, error) {
 	grant, err := f.session.keys.current(ctx)
 	if err != nil {
 		return regionChoice{}, err
 	}
-	regions := nova.regions(grant.catalog, grant.connector.place)
+	regions := nova.regions(grant.catalog, grant.connector.selector)
 	choice := regionChoice{reason: "the catalog has no compute service to ask for their servers"}
 	switch {
 	case len(regions) == 1:
@@ -129,7 +130,7 @@ func (f *regionFinder) askRegions(ctx context.Context, grant *grant, regions []s
 	return found
 }
 
-// nodes returns none if the cluster is unknown or does not answer.
+// nodes returns the cluster's nodes, or none if Options.Nodes is not set or fails.
 func (f *regionFinder) nodes(ctx context.Context) []Node {
 	if f.session.options.Nodes == nil {
 		return nil
@@ -143,8 +144,9 @@ func (f *regionFinder) nodes(ctx context.Context) []Node {
 	return nodes
 }
 
-// adopt logs a region when it is first chosen, and drops what was read from another one before. A search without a
-// result keeps the region in use: an outage or a new server elsewhere is no reason to stop.
+// adopt records the result of a search. If the region changes, it logs the choice and drops the data that was cached
+// from the previous region. If the search chose no region, the current one stays in use, so that an outage or a new
+// server in another region does not stop the controllers.
 func (f *regionFinder) adopt(ctx context.Context, choice regionChoice, regions []string) regionChoice {
 	f.mu.Lock()
 	before := f.inUse
@@ -173,12 +175,12 @@ type regionServers struct {
 	err     error // the region did not answer
 }
 
-// countByID returns how many of the nodes name one of the servers by its ID.
+// countByID returns the number of nodes that have the ID of one of the servers.
 func (r regionServers) countByID(nodes []Node) int {
 	return r.count(nodes, func(s briefServer) string { return s.ID }, func(n Node) []string { return n.ServerIDs })
 }
 
-// countServed is countByID for the nodes that are served.
+// countServed is like countByID, but counts only the nodes for which Served is true.
 func (r regionServers) countServed(nodes []Node) int {
 	return r.countByID(slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Served }))
 }
@@ -213,7 +215,7 @@ func (f *regionFinder) servers(ctx context.Context, grant *grant, region string,
 	if err = call.Classify(err); !errors.Is(err, cloud.ErrDenied) {
 		return regionServers{region: region, servers: servers, err: err}
 	}
-	for _, node := range nodes[:min(len(nodes), serversAskedByID)] {
+	for _, node := range nodes[:min(len(nodes), maxServerLookups)] {
 		id := cmp.Or(node.ServerIDs...)
 		if CheckID(id) != nil {
 			continue
@@ -231,11 +233,12 @@ func (f *regionFinder) servers(ctx context.Context, grant *grant, region string,
 	return regionServers{region: region}
 }
 
-// chooseRegion takes the strongest evidence that any region has: the ID of a served node's server, that of any node's, a
-// node's name, any server of the project. So a node that joins from another region does not undo an earlier choice.
-// While a region does not answer, only the strongest kind of ID that the nodes have is enough.
+// chooseRegion chooses a region by the strongest evidence that any region has. From strongest to weakest, that is a
+// server with the ID of a served node (see Node.Served), a server with the ID of any node, a server with a node's name,
+// and any server of the project. So a node that joins from another region does not change an earlier choice. If a
+// region does not respond, only the strongest kind of ID that the nodes have is accepted as evidence.
 func chooseRegion(found []regionServers, nodes []Node) regionChoice {
-	silent := slices.IndexFunc(found, func(r regionServers) bool { return r.err != nil })
+	failed := slices.IndexFunc(found, func(r regionServers) bool { return r.err != nil })
 	anyServed := slices.ContainsFunc(nodes, func(n Node) bool { return n.Served })
 	for _, evidence := range []struct {
 		what  string
@@ -254,8 +257,8 @@ func chooseRegion(found []regionServers, nodes []Node) regionChoice {
 			}
 		}
 		switch {
-		case !evidence.proof && silent >= 0:
-			return regionChoice{reason: fmt.Sprintf("region %q does not answer: %v", found[silent].region, found[silent].err), retry: true}
+		case !evidence.proof && failed >= 0:
+			return regionChoice{reason: fmt.Sprintf("region %q does not answer: %v", found[failed].region, found[failed].err), retry: true}
 		case len(regions) == 1:
 			return regionChoice{region: regions[0], reason: "it is the only one with " + evidence.what, proven: evidence.proof}
 		case len(regions) > 1:

@@ -23,26 +23,31 @@ const (
 	maxBackoff   = 15 * time.Second
 )
 
+// throttlePatience is how long a patient retry repeats a request after a 429 without counting the attempt.
+const throttlePatience = 5 * time.Minute
+
 // retry sends a request again when that is safe and may help.
 //
-//	answer                          read, idempotent write   other write
-//	429                             again                    again: it was not done
-//	503 with Retry-After            again                    again: it was not done
-//	503 "Project busy"              again                    again: it was not done
-//	no connection                   again                    again: it was not sent
-//	500, 502, 503, 504              again                    ambiguous, given back
-//	broken connection, too slow     again                    ambiguous, given back
-//	anything else                   given back               given back
+//	result                       read or idempotent write   other write
+//	429                          retry                      retry, because it had no effect
+//	503 with Retry-After         retry                      retry, because it had no effect
+//	503 "Project busy"           retry                      retry, because it had no effect
+//	no connection                retry                      retry, because it was not sent
+//	500, 502, other 503, 504     retry                      return as ambiguous
+//	broken connection, timeout   retry                      return as ambiguous
+//	anything else                return                     return
 type retry struct {
 	next     http.RoundTripper
 	attempts int
+	// patient is true if a 429 counts as an attempt only after throttlePatience.
+	patient bool
 	// jitter returns a duration in [0, ceiling); tests make it deterministic.
 	jitter func(ceiling time.Duration) time.Duration
 }
 
 // RoundTrip implements http.RoundTripper.
 func (re *retry) RoundTrip(r *http.Request) (*http.Response, error) {
-	created := callOf(r)
+	call, began, counted := callOf(r), time.Now(), 0
 	for attempt := 1; ; attempt++ {
 		request, err := cloneRequest(r)
 		if err != nil {
@@ -50,22 +55,30 @@ func (re *retry) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		response, err := re.next.RoundTrip(request)
 		seen := classifyAttempt(r.Context(), response, err)
-		if seen.unsure && created.Write() {
-			created.ambiguous.Store(true)
+		if seen.unsure && call.Write() {
+			call.ambiguous.Store(true)
 		}
-		if !seen.retry(created.Operation) || attempt >= re.attempts {
+		if excused := re.patient && isThrottled(response) && time.Since(began) < throttlePatience; !excused {
+			counted++
+		}
+		if !seen.retry(call.Operation) || counted >= re.attempts {
 			return response, err
 		}
-		pause := re.pause(attempt, seen.after)
+		pause := re.pause(max(counted, 1), seen.after)
 		if seen.after > maxRetryAfter || !outlives(r.Context(), pause) {
 			return response, err
 		}
-		klog.FromContext(r.Context()).V(2).Info("Retrying request", "request", created.Name,
+		klog.FromContext(r.Context()).V(2).Info("Retrying request", "request", call.Name,
 			"attempt", attempt, "pause", pause, "why", seen.why)
 		if err := poll.Sleep(r.Context(), pause); err != nil {
-			return nil, &sendError{sent: created.ambiguous.Load(), err: err}
+			return nil, &sendError{sent: call.ambiguous.Load(), err: err}
 		}
 	}
+}
+
+// isThrottled reports whether the cloud rejected a request because of its rate limit. The response may be nil.
+func isThrottled(response *http.Response) bool {
+	return response != nil && response.StatusCode == http.StatusTooManyRequests
 }
 
 // cloneRequest copies a request with its body rewound: a RoundTripper may not change its argument.
@@ -95,11 +108,11 @@ func outlives(ctx context.Context, pause time.Duration) bool {
 	return ctx.Err() == nil && (!bounded || time.Until(end) > pause)
 }
 
-// attempt is the outcome of one attempt, as far as it decides about a retry.
+// attempt has the facts about one attempt that decide whether it is retried.
 type attempt struct {
-	// transient: the same request may succeed later.
+	// transient is true if the same request may succeed later.
 	transient bool
-	// unsure: if it was a write, it may have happened.
+	// unsure is true if the request, if it was a write, may have taken effect.
 	unsure bool
 	// after is the pause that the cloud asked for, 0 when it did not say.
 	after time.Duration
@@ -128,9 +141,9 @@ func classifyAttempt(ctx context.Context, response *http.Response, err error) at
 	return seen
 }
 
-// classifyAttemptError classifies an attempt without a response. A cancelled caller, our own refusal to send and an
-// untrusted certificate are never transient. Errors of the net package also match context.DeadlineExceeded, so it
-// checks the context itself.
+// classifyAttemptError classifies an attempt that got no response. The error is never transient if the caller's context
+// has ended, a layer refused to send the request, or the certificate is not trusted. It checks the context instead of
+// the error, because timeouts of the net package also match context.DeadlineExceeded.
 func classifyAttemptError(ctx context.Context, err error) attempt {
 	seen := attempt{why: err.Error(), unsure: true}
 	var sending *sendError

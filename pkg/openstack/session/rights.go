@@ -11,8 +11,9 @@ import (
 	"underlay/internal/lists"
 )
 
-// rights are what a token allows, as Keystone returns it (keystone/common/render_token.py). They explain a denial, for
-// which the services give no reason. Only optional calls are skipped because of them.
+// rights are the roles and access rules of a token, as Keystone returns them (keystone/common/render_token.py). They
+// are used to explain a denial, because the services give no reason. They prevent a request only if its Operation is
+// Optional.
 type rights struct {
 	Trust *struct {
 		Trustor struct{ ID string } `json:"trustor_user"`
@@ -40,7 +41,8 @@ func (r rights) roleHolder() string {
 // hasRules reports whether access rules limit the token.
 func (r rights) hasRules() bool { return r.Credential != nil && len(r.Credential.Rules) > 0 }
 
-// explainDenial adds to a 401 or 403 what the token's rights say about it, and what to do.
+// explainDenial appends the likely cause and the fix to a 401 or 403 error, based on the token's roles and access
+// rules.
 func (c *Call) explainDenial(denial *cloud.Error, method, path string) {
 	var cause string
 	switch sent := c.grant.Load(); {
@@ -55,8 +57,8 @@ func (c *Call) explainDenial(denial *cloud.Error, method, path string) {
 	}
 }
 
-// roleCause names the role that the service's default policy requires and the token lacks. Which policy the cloud has
-// cannot be read. oslo.policy compares roles without regard to case.
+// roleCause describes the role that the service's default policy requires and the token lacks, or returns "". The
+// cloud's actual policy cannot be read. Like oslo.policy, it compares roles case-insensitively.
 func (r rights) roleCause(legacyRole string) string {
 	var names []string
 	for _, role := range r.Roles {
@@ -86,9 +88,10 @@ const (
 	missingRule     = "the access rules of the application credential do not allow this call: " + useCurrentRules
 )
 
-// ruleCause explains a 401 for a valid token with access rules. keystonemiddleware returns it if the service has no
-// service_type, if the catalog or the rules do not have that type, or if no rule matches the whole path as the service
-// sees it (auth_token/__init__.py, validate_allowed_request). Whether a proxy removes a prefix cannot be read.
+// ruleCause explains a 401 for a valid token with access rules. keystonemiddleware returns that status if the service
+// has no service_type, if the catalog or the rules lack that type, or if no rule matches the whole path as the service
+// sees it (auth_token/__init__.py, validate_allowed_request). The client cannot tell whether a proxy removes a prefix
+// from the path.
 func (r rights) ruleCause(method, path string) string {
 	const serviceType = "the service has no service_type in [keystone_authtoken], or one that the catalog or the rules lack"
 	prefix, own := splitVersion(path)
@@ -110,13 +113,14 @@ func (r rights) allows(method, path string) bool {
 	})
 }
 
-// forbids reports whether no access rule can allow a call to the service. A proxy may change the prefix of the path, so
-// rules are also compared without it. If no rule has a known type of the service, it may have another one, and all count.
-func (r rights) forbids(of Service, method, path string) bool {
+// forbids reports whether the access rules certainly deny a call to the service. A proxy may change the prefix of the
+// path, so paths are also compared without their prefixes. If no rule has one of the service's known types, the cloud
+// may use another type for it, so the rules for all services are considered.
+func (r rights) forbids(service Service, method, path string) bool {
 	if !r.hasRules() {
 		return false
 	}
-	types := append([]string{of.Kind, of.Fallback}, of.Aliases...)
+	types := append([]string{service.Kind, service.Fallback}, service.Aliases...)
 	rules := lists.Filter(r.Credential.Rules, func(rule accessRule) bool { return slices.Contains(types, rule.Service) })
 	if len(rules) == 0 {
 		rules = r.Credential.Rules
@@ -134,7 +138,7 @@ func withoutPrefix(path string) string {
 	return path
 }
 
-// wildcards are those of a rule's path, after regexp.QuoteMeta.
+// wildcards matches the wildcards in a rule's path after regexp.QuoteMeta has escaped them.
 var wildcards = regexp.MustCompile(`\\\*\\\*|\\\*|\\\{[^}]*\}`)
 
 // pathMatches compares as keystonemiddleware does: ** stands for any text, * and {name} for one segment.

@@ -21,7 +21,8 @@ func (s *Session) Run(ctx context.Context, check func(context.Context) error) {
 	all.Wait()
 }
 
-// renew gets the next token twice as long before the expiry as a call would.
+// renew renews the token in the background. A call renews the token itself from grant.renewAt on, normally five minutes
+// before it expires. renew uses twice that margin, so that no call has to wait for a login.
 func (s *Session) renew(ctx context.Context) {
 	for {
 		pause := renewRetryDelay
@@ -29,7 +30,7 @@ func (s *Session) renew(ctx context.Context) {
 			due := grant.renewAt.Add(grant.renewAt.Sub(grant.expires))
 			if pause = time.Until(due); pause <= 0 {
 				pause = renewRetryDelay
-				if _, err := s.keys.after(ctx, grant); err != nil && ctx.Err() == nil {
+				if _, err := s.keys.renew(ctx, grant); err != nil && ctx.Err() == nil {
 					klog.FromContext(ctx).Info("Token renewal failed; will retry", "expires", grant.expires, "err", err)
 				}
 			}

@@ -120,7 +120,6 @@ func failEverything(t *testing.T, global config.Global, where string, fault func
 		Reload: func() (config.Global, error) {
 			return config.Global{}, fmt.Errorf("cannot use %q", secretsOf(global))
 		},
-		watch: func([]string) (<-chan struct{}, func(), error) { return nil, nil, errors.New("not here") },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -17,18 +17,18 @@ import (
 type Request struct {
 	Op      Operation
 	Service Service
-	// Path is below the service's version, one segment per element; IDs among them are validated.
+	// Path is the URL path after the API version, one segment per element. Each segment is validated with CheckID.
 	Path  []string
 	Query url.Values
-	// Parent is the ID of the object that a new one belongs to. If it does not exist, the error is cloud.ErrNotFound
-	// too.
+	// Parent is the ID of the object under which a new object is created. If the parent does not exist, the call
+	// returns cloud.ErrNotFound.
 	Parent string
 	// Revision makes the service reject the call with 412 if the object's revision has changed.
 	Revision *int
-	// Body and Into are JSON; nil is none.
+	// Body is encoded as the JSON request body, and the response is decoded into Into. Either may be nil.
 	Body, Into any
-	// BodyAt builds the body for a microversion, if it depends on that. Its error ends the call before it is sent, and
-	// should be a *cloud.Error.
+	// BodyAt replaces Body if the body depends on the microversion. If it returns an error, which should be a
+	// *cloud.Error, the request is not sent.
 	BodyAt func(minor int) (any, error)
 }
 
@@ -41,14 +41,14 @@ func (r Request) bodyAt(minor int) (any, error) {
 
 // Send makes the call. Its errors are classified.
 func (s *Session) Send(ctx context.Context, r Request) error {
-	ctx, created := s.Begin(withLimit(ctx, r.Service.limit()), r.Op)
-	created.service, created.path = r.Service, append(slices.Clone(r.Path), r.Parent)
+	ctx, call := s.Begin(withLimit(ctx, r.Service.limit()), r.Op)
+	call.service, call.path = r.Service, append(slices.Clone(r.Path), r.Parent)
 	for _, segment := range r.Path {
 		if err := CheckID(segment); err != nil {
-			return created.Classify(err)
+			return call.Classify(err)
 		}
 	}
-	return created.Classify(s.with(ctx, r.Service, func(client *gophercloud.ServiceClient, minor int) error {
+	return call.Classify(s.with(ctx, r.Service, func(client *gophercloud.ServiceClient, minor int) error {
 		body, err := r.bodyAt(minor)
 		if err != nil {
 			return err
@@ -76,7 +76,7 @@ func (s *Session) Send(ctx context.Context, r Request) error {
 type Listing struct {
 	Op      Operation
 	Service Service
-	// Path is below the service's version.
+	// Path is the URL path after the API version, one segment per element.
 	Path  []string
 	Query url.Values
 	// Key is the key of the list in the response; "" means the last segment of the path, with underscores.
@@ -92,10 +92,11 @@ func (l Listing) key() string {
 
 // Collect reads a whole list, as List does. Its errors are classified.
 func Collect[T any](ctx context.Context, s *Session, l Listing) ([]T, error) {
-	return Convert(ctx, s, l, whole[T])
+	return Convert(ctx, s, l, keepEntry[T])
 }
 
-// Select is Collect for the entries that keep accepts. The others take no memory.
+// Select is like Collect, but returns only the entries for which keep returns true. It does not hold the others in
+// memory.
 func Select[T any](ctx context.Context, s *Session, l Listing, keep func(*T) bool) ([]T, error) {
 	return Convert(ctx, s, l, func(entry *T) *T {
 		if keep(entry) {
@@ -105,23 +106,23 @@ func Select[T any](ctx context.Context, s *Session, l Listing, keep func(*T) boo
 	})
 }
 
-// Convert is Collect that keeps of each entry only what convert returns, unless that is nil. convert sees an entry
-// again if the list changes between its pages.
+// Convert is like Collect, but returns the result of convert for each entry, and skips entries for which that is nil.
+// convert may be called again for the same entry if the list changes between its pages.
 func Convert[T, U any](ctx context.Context, s *Session, l Listing, convert func(*T) *U) ([]U, error) {
-	ctx, created := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
-	created.service, created.path = l.Service, l.Path
+	ctx, call := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
+	call.service, call.path = l.Service, l.Path
 	for _, segment := range l.Path {
 		if err := CheckID(segment); err != nil {
-			return nil, created.Classify(err)
+			return nil, call.Classify(err)
 		}
 	}
 	if l.ProjectScoped {
 		project, err := s.Project(ctx)
 		if err != nil {
-			return nil, created.Classify(err)
+			return nil, call.Classify(err)
 		}
 		if project != "" {
-			l.Query = after(l.Query, url.Values{"project_id": {project}})
+			l.Query = withParams(l.Query, url.Values{"project_id": {project}})
 		}
 	}
 	var all []U
@@ -131,17 +132,17 @@ func Convert[T, U any](ctx context.Context, s *Session, l Listing, convert func(
 		}.read(ctx)
 		return err
 	})
-	return all, created.pageError(err)
+	return all, call.pageError(err)
 }
 
-// ListPage reads one page of a list, which may have more: next is the query that
-// continues it, nil at the end. Its errors are classified.
+// ListPage reads one page of a list. next is the query for the following page, or nil if this is the last one. Its
+// errors are classified.
 func ListPage[T any](ctx context.Context, s *Session, l Listing) (page []T, next url.Values, err error) {
-	ctx, created := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
-	created.service, created.path = l.Service, l.Path
+	ctx, call := s.Begin(withLimit(ctx, l.Service.limit()), l.Op)
+	call.service, call.path = l.Service, l.Path
 	err = s.With(ctx, l.Service, func(client *gophercloud.ServiceClient) (err error) {
 		page, next, err = Page[T](ctx, client, strings.Join(l.Path, "/")+"?"+l.Query.Encode(), l.key())
 		return err
 	})
-	return page, next, created.Classify(err)
+	return page, next, call.Classify(err)
 }

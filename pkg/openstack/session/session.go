@@ -27,37 +27,37 @@ type Options struct {
 	// configuration, or else 20, at which public clouds start to reject requests. The default burst is twice the rate.
 	RequestsPerSecond float64
 	Burst             int
+	// MaxInFlight, if positive, is for a program that queues many requests and does not repeat those that fail. It limits
+	// the requests in flight to each service. The wait for a slot does not count towards RequestTimeout, and for some
+	// minutes a 429 does not count towards MaxAttempts.
+	MaxInFlight int
 	// UserAgent is prepended to gophercloud's, e.g. "underlay/v0.1.0"; default "underlay".
 	UserAgent string
 	// Region is used instead of the configuration's.
 	Region string
-	// Nodes reads the cluster's nodes. Their servers decide among several regions if none is configured; without it,
-	// only the project's servers do.
+	// Nodes lists the cluster's nodes. If the catalog has several regions and none is configured, the session uses the
+	// region that has the nodes' servers. If Nodes is nil, it chooses by the project's servers alone.
 	Nodes func(context.Context) ([]Node, error)
 	// BeforeWrite may delay or refuse each attempt of a request that changes something.
 	BeforeWrite func(context.Context) error
-	// Transport replaces the network; then the configuration's CA and
-	// certificates are not read.
+	// Transport, if set, replaces the network transport. The configuration's CA and client certificate are then not
+	// read.
 	Transport http.RoundTripper
-	// ReadToken reads access-token-file at each login; default: from this machine.
+	// ReadToken reads access-token-file at each login. The default reads it from the local file system.
 	ReadToken func(ctx context.Context, path string) ([]byte, error)
 	// Reload reads the configuration again. Without it, changed files are not noticed.
 	Reload func() (config.Global, error)
-	// PollInterval is how often watched files are read even when the kernel reported no change; default 1 min.
-	PollInterval time.Duration
 	// ProbeInterval is how long the cloud may be silent before Run asks whether
 	// it still answers; default 2 min.
 	ProbeInterval time.Duration
 
-	// jitter and watch are set by tests.
+	// jitter is set by tests.
 	jitter func(ceiling time.Duration) time.Duration
-	watch  watcher
 }
 
 func (o Options) withDefaults() Options {
 	o.RequestTimeout = orDefault(o.RequestTimeout, 90*time.Second)
 	o.MaxAttempts = orDefault(o.MaxAttempts, 5)
-	o.PollInterval = orDefault(o.PollInterval, time.Minute)
 	o.ProbeInterval = orDefault(o.ProbeInterval, 2*time.Minute)
 	if o.UserAgent == "" {
 		o.UserAgent = "underlay"
@@ -67,9 +67,6 @@ func (o Options) withDefaults() Options {
 	}
 	if o.jitter == nil {
 		o.jitter = new(backoff.Jitter).Below
-	}
-	if o.watch == nil {
-		o.watch = watchDirectories
 	}
 	return o
 }
@@ -87,8 +84,8 @@ func orDefault[T int | float64 | time.Duration](value, standard T) T {
 	return value
 }
 
-// Session is the connection to one project of one cloud. It is safe for concurrent use, and the process needs one per
-// cloud.
+// Session is the connection to one project of one cloud. It is safe for concurrent use, so a process needs only one for
+// each cloud.
 type Session struct {
 	options      Options
 	rates        *rates
@@ -98,7 +95,7 @@ type Session struct {
 	keys         tokenCache
 	// candidates are changed credentials that are not in use yet.
 	candidates candidates
-	// services carries all requests but those for tokens.
+	// services sends all requests except those for tokens.
 	services          *gophercloud.ProviderClient
 	microversionCache microversionCache
 	regions           *regionFinder
@@ -114,6 +111,7 @@ func New(cfg config.Global, opts Options) (*Session, error) {
 	registerMetrics()
 	s := &Session{options: opts.withDefaults()}
 	s.rates = newRates(s.options.limit(cfg))
+	s.rates.maxInFlight = s.options.MaxInFlight
 	s.keys.flights = sharedread.New(s.keys.authenticate)
 	s.services = s.provider(&token{keys: &s.keys})
 	s.regions = newRegionFinder(s)
@@ -160,43 +158,44 @@ var warnInsecure = sync.OnceFunc(func() {
 // provider creates a gophercloud client around a transport. It has no token and no retries of its own: the layers do
 // both.
 func (s *Session) provider(transport http.RoundTripper) *gophercloud.ProviderClient {
-	created := &gophercloud.ProviderClient{
+	client := &gophercloud.ProviderClient{
 		HTTPClient: http.Client{Transport: transport, CheckRedirect: sameHost},
 	}
-	created.UserAgent.Prepend(s.options.UserAgent)
-	return created
+	client.UserAgent.Prepend(s.options.UserAgent)
+	return client
 }
 
 // ServiceClient returns a client for one service, authenticating first if necessary. It sets no microversion; With
 // does. The catalog comes with the token, so a service that is missing from an old catalog is looked up again with a
 // new token.
-func (s *Session) ServiceClient(ctx context.Context, of Service) (*gophercloud.ServiceClient, error) {
+func (s *Session) ServiceClient(ctx context.Context, service Service) (*gophercloud.ServiceClient, error) {
 	grant, err := s.keys.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	client, missing := s.serviceClient(ctx, grant, of)
-	if missing == nil || !grant.outdated(time.Now()) {
+	client, missing := s.serviceClient(ctx, grant, service)
+	if missing == nil || !grant.catalogOutdated(time.Now()) {
 		return client, missing
 	}
-	newer, err := s.keys.after(ctx, grant)
+	newer, err := s.keys.renew(ctx, grant)
 	if err != nil {
 		return nil, missing
 	}
-	return s.serviceClient(ctx, newer, of)
+	return s.serviceClient(ctx, newer, service)
 }
 
-// serviceClient uses the configured region. Without one it uses the service's only region, else that of the nodes.
-func (s *Session) serviceClient(ctx context.Context, grant *grant, of Service) (_ *gophercloud.ServiceClient, err error) {
-	region := grant.connector.place.region
-	if regions := grant.unchosenRegions(of); len(regions) > 0 {
-		if region, err = s.regions.find(ctx, of, regions); err != nil {
+// serviceClient returns a client for the service in the configured region. If no region is configured, it uses the
+// service's only region or, if there are several, the region of the nodes.
+func (s *Session) serviceClient(ctx context.Context, grant *grant, service Service) (_ *gophercloud.ServiceClient, err error) {
+	region := grant.connector.selector.region
+	if regions := grant.unchosenRegions(service); len(regions) > 0 {
+		if region, err = s.regions.find(ctx, service, regions); err != nil {
 			return nil, err
 		}
 	}
-	client, err := grant.serviceClient(of, region)
+	client, err := grant.serviceClient(service, region)
 	if err == nil {
-		grant.logOverride(ctx, of, client.Endpoint)
+		grant.logOverride(ctx, service, client.Endpoint)
 	}
 	return client, err
 }
@@ -211,10 +210,10 @@ func (s *Session) Project(ctx context.Context) (string, error) {
 }
 
 // UnchosenRegions returns the regions that have the service, if there are several and none is configured.
-func (s *Session) UnchosenRegions(ctx context.Context, of Service) ([]string, error) {
+func (s *Session) UnchosenRegions(ctx context.Context, service Service) ([]string, error) {
 	grant, err := s.keys.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return grant.unchosenRegions(of), nil
+	return grant.unchosenRegions(service), nil
 }

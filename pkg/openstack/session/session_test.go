@@ -425,7 +425,7 @@ func TestToken_ChangeNotified(t *testing.T) {
 		callAll(t, client, 1)
 		notified := 0
 		client.OnChange(func() { notified++ })
-		client.microversionCache.settle("http://cloud/compute/v2.1/", 53)
+		client.microversionCache.set("http://cloud/compute/v2.1/", 53)
 		_, grant := client.keys.state()
 		client.keys.adopt(t.Context(), grant) // the same connector
 		if got, err := client.Minor(t.Context(), compute); notified != 0 || err != nil || got != 53 {

@@ -56,7 +56,6 @@ func TestStorm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, err := connect(mustRead(t, v), Options{
 			Transport: v, Reload: v.read, MaxAttempts: 20,
-			watch: func([]string) (<-chan struct{}, func(), error) { return nil, nil, errors.New("not here") },
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -10,13 +10,14 @@ import (
 	"underlay/internal/cloud"
 )
 
-// token adds the token to requests of services. A 401 gets a new token and one more try: 401 means that nothing was
-// done. If the service rejects the new token too, it is not replaced again immediately.
+// token is the layer that adds the token to each request to a service. After a 401, it gets a new token and retries
+// once, which is safe because a request that gets a 401 has no effect. If the service rejects the new token too, that
+// token is not replaced again immediately.
 type token struct {
 	keys *tokenCache
-	// barred has the names of the operations that were last rejected with a new token that has access rules. The rules
-	// are the cause then, and every further token has the same.
-	barred sync.Map
+	// deniedByRules has the names of the operations whose last response was a 401 for a new token with access rules.
+	// The rules are then the cause, and a further token would have the same rules.
+	deniedByRules sync.Map
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -36,7 +37,7 @@ func (t *token) RoundTrip(r *http.Request) (*http.Response, error) {
 		return response, err
 	}
 	grant.rejected.Store(true)
-	newer, err := t.keys.after(r.Context(), grant)
+	newer, err := t.keys.renew(r.Context(), grant)
 	if errors.Is(err, cloud.ErrUnavailable) {
 		grant.rejected.Store(false) // other calls may use it until there is a better one
 	}
@@ -48,32 +49,32 @@ func (t *token) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// barredReauthInterval is how old a token must be before a barred operation replaces it: the token may have been
-// revoked since.
-const barredReauthInterval = 5 * time.Minute
+// deniedReauthInterval is how old a token must be before an operation in deniedByRules causes a new login. That login
+// is needed in case the token has been revoked in the meantime.
+const deniedReauthInterval = 5 * time.Minute
 
 // mayReplace reports whether a new token can help an operation that was rejected with this one.
 func (t *token) mayReplace(rejected *grant, operation string) bool {
-	if _, barred := t.barred.Load(operation); barred && rejected.rights.hasRules() {
-		return time.Since(rejected.granted) >= barredReauthInterval
+	if _, barred := t.deniedByRules.Load(operation); barred && rejected.rights.hasRules() {
+		return time.Since(rejected.receivedAt) >= deniedReauthInterval
 	}
 	return !rejected.justReplaced(time.Now())
 }
 
-// record notes the final response to an operation; it is nil if there was none.
+// record updates deniedByRules from the final response to an operation. response is nil if there was none.
 func (t *token) record(sent *grant, operation string, response *http.Response) {
 	switch {
 	case response == nil:
 	case response.StatusCode == http.StatusUnauthorized && sent.rights.hasRules():
-		t.barred.Store(operation, true)
+		t.deniedByRules.Store(operation, true)
 	default:
-		t.barred.Delete(operation)
+		t.deniedByRules.Delete(operation)
 	}
 }
 
 // send sends a copy of the request with the grant's token, if the catalog lists the URL.
-func send(s *grant, r *http.Request) (*http.Response, error) {
-	if !s.lists(r.URL) {
+func send(g *grant, r *http.Request) (*http.Response, error) {
+	if !g.isKnownEndpoint(r.URL) {
 		return nil, &cloud.Error{
 			Class: cloud.ErrUnavailable, Request: requestName(r.Method, r.URL),
 			Message: fmt.Sprintf("%s is no longer in the service catalog", r.URL.Host),
@@ -83,13 +84,14 @@ func send(s *grant, r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, &sendError{err: err}
 	}
-	request.Header.Set("X-Auth-Token", s.token)
-	callOf(r).grant.Store(s)
-	return s.connector.transport.RoundTrip(request)
+	request.Header.Set("X-Auth-Token", g.token)
+	callOf(r).grant.Store(g)
+	return g.connector.transport.RoundTrip(request)
 }
 
-// sameHost follows a few redirects of reads within one host. Elsewhere a redirect would leak the token to another host,
-// or turn a write into a read (net/http does, for 301 and 302), which would look like success.
+// sameHost is the redirect policy. It follows up to three redirects, and only for reads on the same host. A redirect to
+// another host would leak the token. A redirected write would look successful, because net/http turns it into a GET
+// after a 301 or 302.
 func sameHost(r *http.Request, via []*http.Request) error {
 	first := via[0]
 	switch {

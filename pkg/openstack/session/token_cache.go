@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// renewRetryDelay is how long after a failed renewal an old token that is still
-	// good is used without trying again.
+	// renewRetryDelay is how long to wait after a failed renewal before trying again, while the old token is still
+	// valid.
 	renewRetryDelay = 30 * time.Second
 	// Refused credentials are tried again at growing intervals: Keystone locks
 	// users out after some failures (its option lockout_failure_attempts).
@@ -31,8 +31,8 @@ type tokenCache struct {
 
 	mu        sync.Mutex
 	connector *connector
-	now       *grant // nil before the first authentication
-	// notBefore is when a renewal ahead of time may be tried again.
+	grant     *grant // nil before the first authentication
+	// notBefore is the earliest time for another attempt to renew a token that is still valid.
 	notBefore time.Time
 	refusal   backoff.Entry // Keystone's rejections of the credentials in use
 	reload    func(context.Context, *connector) (*connector, error)
@@ -42,48 +42,48 @@ type tokenCache struct {
 // request to Keystone.
 func (c *tokenCache) current(ctx context.Context) (*grant, error) {
 	now := time.Now()
-	have, held := c.held(now)
-	if have != nil && (have.fresh(now) || held && have.alive(now)) {
-		return have, nil
+	cached, renewalPaused := c.cached(now)
+	if cached != nil && (cached.fresh(now) || renewalPaused && cached.usable(now)) {
+		return cached, nil
 	}
-	next, err := c.after(ctx, have)
+	next, err := c.renew(ctx, cached)
 	if err == nil {
 		return next, nil
 	}
-	if have == nil || !have.alive(time.Now()) || ctx.Err() != nil {
+	if cached == nil || !cached.usable(time.Now()) || ctx.Err() != nil {
 		return nil, err
 	}
 	c.mu.Lock()
 	c.notBefore = time.Now().Add(renewRetryDelay)
 	c.mu.Unlock()
-	klog.FromContext(ctx).Info("Token renewal failed; keeping the current token", "expires", have.expires, "err", err)
-	return have, nil
+	klog.FromContext(ctx).Info("Token renewal failed; keeping the current token", "expires", cached.expires, "err", err)
+	return cached, nil
 }
 
-// after returns a grant other than old, which may be nil.
-func (c *tokenCache) after(ctx context.Context, old *grant) (*grant, error) {
-	if have := c.supersede(old); have != nil {
-		return have, nil // another caller was faster
+// renew returns a grant that replaces old, and logs in unless another caller has already done so. old may be nil.
+func (c *tokenCache) renew(ctx context.Context, old *grant) (*grant, error) {
+	if newer := c.supersede(old); newer != nil {
+		return newer, nil // another caller was faster
 	}
-	created, err := c.flights.Get(ctx, forever)
+	next, err := c.flights.Get(ctx, forever)
 	if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return nil, &cloud.Error{
 			Class: cloud.ErrUnavailable, Request: "POST /v3/auth/tokens", Message: ctx.Err().Error(), Cause: ctx.Err(),
 		}
 	}
-	return created, err
+	return next, err
 }
 
 // forever is an age that no grant reaches.
 const forever = 100 * 365 * 24 * time.Hour
 
-// supersede returns the grant that has replaced old. If there is none, it ensures that the next one is requested after
-// this call.
+// supersede returns the cached token if another caller has already replaced old. Otherwise it returns nil. The first
+// call for each token also clears c.flights, so that c.flights.Get requests a new token from Keystone.
 func (c *tokenCache) supersede(old *grant) *grant {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.now != nil && c.now != old && c.now.alive(time.Now()) {
-		return c.now
+	if c.grant != nil && c.grant != old && c.grant.usable(time.Now()) {
+		return c.grant
 	}
 	if old != nil && !old.superseded {
 		old.superseded = true
@@ -103,52 +103,53 @@ func (c *tokenCache) authenticate(ctx context.Context) (*grant, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*w.session.options.RequestTimeout)
 	defer cancel()
-	created, err := w.authenticate(ctx)
+	next, err := w.authenticate(ctx)
 	if errors.Is(err, cloud.ErrDenied) {
 		if newer, reloadErr := c.reload(ctx, w); reloadErr == nil && newer != nil {
 			w = newer
-			created, err = w.authenticate(ctx)
+			next, err = w.authenticate(ctx)
 		}
 	}
 	if err != nil {
 		c.refuse(err)
 		return nil, err
 	}
-	c.adopt(ctx, created)
-	return created, nil
+	c.adopt(ctx, next)
+	return next, nil
 }
 
-// held returns the grant in use, and whether its renewal has to wait.
-func (c *tokenCache) held(now time.Time) (*grant, bool) {
+// cached returns the current token with its Keystone data, and whether renewals are paused after a failure.
+func (c *tokenCache) cached(now time.Time) (*grant, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.now, now.Before(c.notBefore)
+	return c.grant, now.Before(c.notBefore)
 }
 
-// adopt starts using a grant and its connector, and announces it if the connector has changed.
-func (c *tokenCache) adopt(ctx context.Context, created *grant) {
+// adopt starts using a grant and its connector. If the connector has changed, it drops all cached cloud data and calls
+// the OnChange functions.
+func (c *tokenCache) adopt(ctx context.Context, next *grant) {
 	c.mu.Lock()
 	old := c.connector
 	old.session.reachability.setRejected(false)
-	created.granted, created.replacesRejected = time.Now(), c.now != nil && c.now.rejected.Load()
-	c.connector, c.now, c.refusal, c.notBefore = created.connector, created, backoff.Entry{}, time.Time{}
+	next.receivedAt, next.replacesRejected = time.Now(), c.grant != nil && c.grant.rejected.Load()
+	c.connector, c.grant, c.refusal, c.notBefore = next.connector, next, backoff.Entry{}, time.Time{}
 	c.mu.Unlock()
-	if old != created.connector {
-		klog.FromContext(ctx).Info("Using the changed credentials", "files", created.connector.files)
+	if old != next.connector {
+		klog.FromContext(ctx).Info("Using the changed credentials", "files", next.connector.files)
 		old.closeIdleConnections()
-		created.connector.session.forget()
+		next.connector.session.forget()
 	}
 }
 
-// replace starts using a connector without a grant, if the previous one never worked.
+// replace switches to a connector that has not logged in yet. It is used if the previous connector never got a token.
 func (c *tokenCache) replace(w *connector) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.connector, c.refusal = w, backoff.Entry{}
 }
 
-// refuse delays the next login after a rejection that it would get too. A rejection by a gateway, rather than Keystone,
-// may end at any moment.
+// refuse delays the next login after an error that would recur. If Keystone rejected the credentials, the delay grows
+// with each failure. If a gateway rejected the request, the delay is fixed, because that may end at any moment.
 func (c *tokenCache) refuse(err error) {
 	var cloudErr *cloud.Error
 	denied := errors.Is(err, cloud.ErrDenied)
@@ -170,5 +171,5 @@ func (c *tokenCache) refuse(err error) {
 func (c *tokenCache) state() (*connector, *grant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.connector, c.now
+	return c.connector, c.grant
 }

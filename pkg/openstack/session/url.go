@@ -9,10 +9,11 @@ import (
 
 var versionSegment = regexp.MustCompile(`^v[0-9]+(\.[0-9]+)?$`)
 
-// splitVersion cuts a URL path at the whole segment that is the API's version:
-// "/network/v2.0/ports" gives "/network/" and "v2.0/ports". Without a version all of it comes before.
-// A gateway may have a version of its own in front: "/v1/compute/v2.1" is cut at v2.1, since that one
-// has a minor version, and "/v1/volume/v3" at the last one.
+// splitVersion splits a URL path before the segment that is the API version. For example, "/network/v2.0/ports" gives
+// "/network/" and "v2.0/ports". If there is no version, before is the whole path.
+//
+// A gateway may add its own version in front. So the path is split at the first version that has a minor number, as in
+// "/v1/compute/v2.1", and otherwise at the last version, as in "/v1/volume/v3".
 func splitVersion(path string) (before, from string) {
 	at, found := 0, len(path)
 	for segment := range strings.SplitAfterSeq(path, "/") {
@@ -29,9 +30,10 @@ func splitVersion(path string) (before, from string) {
 
 var projectSegment = regexp.MustCompile(`^([A-Za-z]+_)?[0-9a-fA-F-]{3,36}/?$`)
 
-// splitOwn is splitVersion for an endpoint of a service whose version is known. A version with a different major number
-// belongs to the gateway if more than a project ID follows it in the path.
-func splitOwn(path, version string) (before, from string) {
+// splitServiceVersion is like splitVersion, but for the endpoint of a service whose version is known. It attributes a
+// version segment to a gateway if the major number differs from the service's, and more than a project ID follows in
+// the path.
+func splitServiceVersion(path, version string) (before, from string) {
 	before, from = splitVersion(path)
 	found, rest, _ := strings.Cut(from, "/")
 	major := func(v string) string { v, _, _ = strings.Cut(v, "."); return v }
@@ -44,7 +46,8 @@ func splitOwn(path, version string) (before, from string) {
 // WithoutVersion returns the root URL of a service, with a trailing slash.
 func WithoutVersion(endpoint string) (*url.URL, error) { return rootOf(endpoint, "") }
 
-// rootOf returns the root of a service whose own version is known, or "".
+// rootOf returns the root URL of a service, without the API version. version is the service's version, or "" if it is
+// unknown.
 func rootOf(endpoint, version string) (*url.URL, error) {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
@@ -52,7 +55,7 @@ func rootOf(endpoint, version string) (*url.URL, error) {
 	}
 	before, _ := splitVersion(u.Path)
 	if version != "" {
-		before, _ = splitOwn(u.Path, version)
+		before, _ = splitServiceVersion(u.Path, version)
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(before, "/") + "/"}, nil
 }

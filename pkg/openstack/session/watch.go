@@ -4,17 +4,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/fsnotify/fsnotify"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/poll"
 	"underlay/internal/smallfile"
 )
 
@@ -37,82 +31,27 @@ func digest(files []string) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-// watcher signals changes in directories, until it is stopped.
-type watcher func(directories []string) (events <-chan struct{}, stop func(), err error)
+// reloadRetryPeriod is the time after which changed files that could not be used are tried again.
+const reloadRetryPeriod = time.Minute
 
-// watchDirectories uses the kernel's file notifications. It watches directories, not files, because Kubernetes changes
-// a mounted Secret by swapping a symbolic link beside it.
-func watchDirectories(directories []string) (<-chan struct{}, func(), error) {
-	kernel, err := fsnotify.NewWatcher()
-	if err != nil {
-		return nil, nil, fmt.Errorf("watch directories: %w", err)
-	}
-	for _, directory := range directories {
-		if err := kernel.Add(directory); err != nil {
-			return nil, nil, errors.Join(fmt.Errorf("watch directory %s: %w", directory, err), kernel.Close())
-		}
-	}
-	events := make(chan struct{}, 1)
-	var running sync.WaitGroup
-	running.Go(func() { forwardEvents(kernel, events) })
-	return events, func() {
-		_ = kernel.Close() // the notifications end either way
-		running.Wait()
-	}, nil
-}
-
-// forwardEvents signals file events, until the watcher is closed.
-func forwardEvents(kernel *fsnotify.Watcher, events chan<- struct{}) {
-	for {
-		var open bool
-		select {
-		case _, open = <-kernel.Events:
-		case _, open = <-kernel.Errors: // an overflow loses events, so something happened
-		}
-		if !open {
-			return
-		}
-		select {
-		case events <- struct{}{}:
-		default: // a notification is already pending
-		}
-	}
-}
-
-// settle is how long files must be quiet before they are read: an editor or a
-// copy writes in several steps.
-const settle = time.Second
-
-// watchFiles reloads when a file changes. It also polls every file, because not every filesystem reports changes.
+// watchFiles polls the credential files until ctx ends, and reloads them when their content has changed.
 func (s *Session) watchFiles(ctx context.Context) {
 	if s.options.Reload == nil {
 		return
 	}
-	logger := klog.FromContext(ctx)
-	w, _ := s.keys.state()
-	events, stop, err := s.options.watch(directoriesOf(w.files))
-	if err == nil {
-		defer stop()
-	} else {
-		logger.Info("Cannot watch the credential files; polling them instead", "every", s.options.PollInterval, "err", err)
+	read := func() string {
+		w, _ := s.keys.state()
+		return digest(w.files)
 	}
-	ticker := time.NewTicker(s.options.PollInterval)
-	defer ticker.Stop()
-	// A standby replica may hold credentials that were rotated since.
+	tried, triedAt := read(), time.Now()
+	// A standby replica may hold credentials that were rotated since it started.
 	s.reloadOrKeep(ctx)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		case <-events:
-			if poll.Sleep(ctx, settle) != nil {
-				return
-			}
-			drain(events)
+	smallfile.Poll(ctx, tried, read, func(current string) {
+		if current != tried || time.Since(triedAt) >= reloadRetryPeriod {
+			tried, triedAt = current, time.Now()
+			s.reloadOrKeep(ctx)
 		}
-		s.reloadOrKeep(ctx)
-	}
+	})
 }
 
 // reloadOrKeep switches to the changed files, or logs why it does not.
@@ -121,20 +60,4 @@ func (s *Session) reloadOrKeep(ctx context.Context) {
 		klog.FromContext(ctx).Error(nil, "The changed credentials do not work; keeping the current ones",
 			"why", s.secrets.redact(err.Error()))
 	}
-}
-
-func drain(events <-chan struct{}) {
-	select {
-	case <-events:
-	default:
-	}
-}
-
-func directoriesOf(files []string) []string {
-	var directories []string
-	for _, name := range files {
-		directories = append(directories, filepath.Dir(name))
-	}
-	slices.Sort(directories)
-	return slices.Compact(directories)
 }

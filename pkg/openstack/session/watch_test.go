@@ -85,17 +85,13 @@ func (v *vault) read() (config.Global, error) {
 	return g, nil
 }
 
-// client polls only: the kernel's announcements are no part of fake time.
 func (v *vault) client(t *testing.T) client {
 	t.Helper()
 	g, err := v.read()
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := connect(g, Options{
-		Transport: v, Reload: v.read,
-		watch: func([]string) (<-chan struct{}, func(), error) { return nil, nil, errors.New("not here") },
-	})
+	client, err := connect(g, Options{Transport: v, Reload: v.read})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,9 +115,9 @@ func TestCredentials_Changed(t *testing.T) {
 		callAll(t, client, 1)
 		v.password.Store("second-password")
 		v.write(t, "second-password")
-		time.Sleep(time.Minute + time.Second)
+		time.Sleep(11 * time.Second)
 		if _, session := client.keys.state(); session.token != testToken+"2" {
-			t.Errorf("got token %q a minute after the change, want one of the new password", session.token)
+			t.Errorf("got token %q 11 seconds after the change, want one of the new password", session.token)
 		}
 		callAll(t, client, 1)
 		if got := v.refused.Load(); got != 0 {
@@ -314,9 +310,8 @@ func TestRun_CloudDown(t *testing.T) {
 	})
 }
 
-// The kernel announces what Kubernetes does to a mounted Secret: the content is
-// one directory, and a symbolic link to it is exchanged.
-func TestKernelAnnouncesSecretSwap(t *testing.T) {
+// Kubernetes updates a mounted Secret by replacing the symbolic link to the directory that has its content.
+func TestDigest_SecretSwap(t *testing.T) {
 	mount := t.TempDir()
 	put := func(version, content string) {
 		t.Helper()
@@ -339,56 +334,49 @@ func TestKernelAnnouncesSecretSwap(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := digest([]string{file})
-	events, stop, err := watchDirectories(directoriesOf([]string{file}))
-	if err != nil {
-		t.Fatal(err)
-	}
 	put("..2", "two")
-	<-events // or the test's own limit ends it
-	stop()
 	if digest([]string{file}) == before {
 		t.Error("the file did not change")
 	}
-	if _, _, err := watchDirectories([]string{filepath.Join(mount, "nowhere")}); err == nil {
-		t.Error("a directory that is not there: got no error")
-	}
 }
 
-// An announcement leads to a reload after the files have settled, without
-// waiting for the poll.
-func TestAnnouncedChange(t *testing.T) {
+// A password that only one poll has seen may be incomplete, and a refused login counts towards a lockout.
+func TestCredentials_PartlyWrittenIsNotTried(t *testing.T) {
 	v := newVault(t)
 	synctest.Test(t, func(t *testing.T) {
-		events := make(chan struct{}, 1)
-		stopped := false
-		g, err := v.read()
-		if err != nil {
-			t.Fatal(err)
-		}
-		client, err := connect(g, Options{Transport: v, Reload: v.read, PollInterval: time.Hour,
-			watch: func(directories []string) (<-chan struct{}, func(), error) {
-				if len(directories) != 1 || directories[0] != filepath.Dir(v.file) {
-					t.Errorf("got directories %q to watch", directories)
-				}
-				return events, func() { stopped = true }, nil
-			}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		stop := running(t, client)
+		client := v.client(t)
+		defer running(t, client)()
 		callAll(t, client, 1)
+		time.Sleep(4 * time.Second)
+		v.write(t, "second-pass")
+		time.Sleep(2 * time.Second)
 		v.password.Store("second-password")
 		v.write(t, "second-password")
-		events <- struct{}{}
-		synctest.Wait()
-		events <- struct{}{} // a second event while the files settle
-		time.Sleep(settle + time.Millisecond)
-		if w, _ := client.keys.state(); w.credentials.options.Password != "second-password" {
-			t.Error("the changed credentials are not in use")
+		time.Sleep(10 * time.Second)
+		if w, _ := client.keys.state(); w.credentials.options.Password != "second-password" || v.refused.Load() != 0 {
+			t.Errorf("got %d refused logins, want none, and the complete password in use", v.refused.Load())
 		}
-		stop()
-		if !stopped {
-			t.Error("the watch outlived Run")
+	})
+}
+
+func TestCredentials_BrokenFileIsRetriedEveryMinute(t *testing.T) {
+	v := newVault(t)
+	synctest.Test(t, func(t *testing.T) {
+		var reloads atomic.Int64
+		client, err := connect(mustRead(t, v), Options{Transport: v, Reload: func() (config.Global, error) {
+			reloads.Add(1)
+			return v.read()
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer running(t, client)()
+		callAll(t, client, 1)
+		synctest.Wait()
+		v.write(t, "broken")
+		time.Sleep(3 * time.Minute)
+		if got := reloads.Load(); got != 3 {
+			t.Errorf("got %d reloads in three minutes, want 3", got)
 		}
 	})
 }

@@ -7,8 +7,9 @@ import (
 	"underlay/internal/cloud"
 )
 
-// writeGate asks Options.BeforeWrite before each attempt of a write. It lies below the layers that wait, so that the
-// permission is not old when the request is sent. A login changes nothing, and a standby needs one too.
+// writeGate calls Options.BeforeWrite before each attempt of a write. It comes after the layers that wait, so that the
+// permission is still current when the request is sent. Logins are exempt, because they change nothing and a standby
+// replica needs them too.
 type writeGate struct {
 	next  http.RoundTripper
 	allow func(context.Context) error // nil allows all

@@ -19,7 +19,7 @@ var (
 	opBackupList   = session.Operation{Name: "backup_list", Method: http.MethodGet}
 	opBackupCreate = session.Operation{Name: "backup_create", Method: http.MethodPost}
 	opBackupDelete = session.Operation{Name: "backup_delete", Method: http.MethodDelete, Idempotent: true}
-	// A repeated restore would overwrite the volume again.
+	// A restore is not idempotent, because repeating it would overwrite the volume again.
 	opBackupRestore = session.Operation{Name: "backup_restore", Method: http.MethodPost, Optional: true}
 )
 
@@ -76,7 +76,7 @@ func (c *Client) BackupPage(ctx context.Context, volumeID, marker string, limit 
 	return out, next, err
 }
 
-// NewestBackups lists the project's newest backups, at most limit, oldest first. more is true if there may be older ones.
+// NewestBackups implements controller.Backups.
 func (c *Client) NewestBackups(ctx context.Context, limit int) (backups []block.Backup, more bool, err error) {
 	list := c.backupList()
 	list.Query = url.Values{"sort": {"created_at:desc"}, "limit": {strconv.Itoa(limit)}}
@@ -86,15 +86,16 @@ func (c *Client) NewestBackups(ctx context.Context, limit int) (backups []block.
 	return backups, next != nil, err
 }
 
-// BackupMicroversion returns the minor version of the API that backups use, such as 59 for Train. It is known only after
-// another call for backups.
+// BackupMicroversion implements controller.Backups. For example, it returns 59 for OpenStack Train.
 func (c *Client) BackupMicroversion(ctx context.Context) (int, error) {
 	return c.session.Renegotiate(ctx, c.backups)
 }
 
-// CreateBackup implements controller.Backups. Cinder's response has only the id and the name; the rest is as requested,
-// and creating. Before 3.43 Cinder stores no backup metadata, without which the backup cannot be found again: the error
-// is cloud.ErrUnsupported. Before 3.51 the zone is left out.
+// CreateBackup implements controller.Backups. Cinder's response has only the ID and the name, so the other fields of
+// the result are copied from the request, and the status is creating.
+//
+// Before microversion 3.43 it returns cloud.ErrUnsupported, because Cinder stores no backup metadata, without which the
+// backup cannot be found again. Before 3.51 the zone is not sent.
 func (c *Client) CreateBackup(ctx context.Context, wanted block.BackupRequest) (block.Backup, error) {
 	var resp struct{ Backup cinderBackup }
 	err := c.session.Send(ctx, session.Request{
@@ -120,8 +121,8 @@ func (c *Client) CreateBackup(ctx context.Context, wanted block.BackupRequest) (
 	}, withQuota(err)
 }
 
-// RestoreBackup overwrites an available volume with the data of a backup. When it returns, the volume has the status
-// restoring-backup, or the restore has already ended.
+// RestoreBackup implements controller.Backups. When it returns, the volume has the status restoring-backup, or the
+// restore has already ended.
 func (c *Client) RestoreBackup(ctx context.Context, backupID, volumeID string) error {
 	if err := cmp.Or(session.CheckID(backupID), session.CheckID(volumeID)); err != nil {
 		return &cloud.Error{Class: cloud.ErrNotFound, Request: opBackupRestore.Name, Message: err.Error()}
@@ -131,7 +132,7 @@ func (c *Client) RestoreBackup(ctx context.Context, backupID, volumeID string) e
 	})
 }
 
-// RulesAllowRestore is false if the token has access rules, and none of them allows RestoreBackup.
+// RulesAllowRestore implements controller.Backups. It checks the access rules in the current token.
 func (c *Client) RulesAllowRestore(ctx context.Context) bool {
 	identity, err := c.session.Identity(ctx)
 	return err != nil || identity.Allows == nil || identity.Allows(http.MethodPost, "/v3/"+identity.Project+"/backups/ID/restore")

@@ -51,8 +51,8 @@ type Options struct {
 type Client struct {
 	session *session.Session
 	cinder  session.Service
-	// backups is Cinder too, always with a microversion: a backup is identified by its metadata, and 3.0 supports
-	// neither backup metadata nor creating a volume from a backup.
+	// backups is Cinder too, but sends a microversion even with IgnoreMicroversion. A backup is identified by its
+	// metadata, and 3.0 supports neither backup metadata nor creating a volume from a backup.
 	backups session.Service
 	nova    session.Service
 
@@ -66,10 +66,10 @@ func New(on *session.Session, options Options) *Client {
 		session: on,
 		cinder: session.Service{
 			Kind: "block-storage", Aliases: []string{"volumev3", "block-store"}, Fallback: "volume", Version: "v3", Scoped: true,
-			Minor: newestCinder, ClassifyError: refineCinder,
+			Minor: newestCinder, ClassifyError: classifyCinderError,
 			Advice: "ask the cloud's operator for Cinder",
 		},
-		nova: session.Service{Kind: "compute", Version: "v2.1", Scoped: true, Minor: newestNova, Oldest: 1, ClassifyError: refineNova},
+		nova: session.Service{Kind: "compute", Version: "v2.1", Scoped: true, Minor: newestNova, Oldest: 1, ClassifyError: classifyNovaError},
 	}
 	c.backups = c.cinder
 	if options.IgnoreMicroversion {
@@ -103,7 +103,8 @@ func read[T any](ctx context.Context, c *Client, r session.Request, key string) 
 	return resp[key], err
 }
 
-// byID makes a call about the object whose id is the last segment of the path.
+// byID sends a request whose path ends with the ID of an object. If the ID is invalid, it returns cloud.ErrNotFound
+// without a call.
 func (c *Client) byID(ctx context.Context, r session.Request) error {
 	if id := r.Path[len(r.Path)-1]; session.CheckID(id) != nil {
 		return &cloud.Error{Class: cloud.ErrNotFound, Request: r.Op.Name, Message: fmt.Sprintf("%q is not an id", id)}

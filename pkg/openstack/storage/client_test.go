@@ -253,7 +253,7 @@ func TestProject(t *testing.T) {
 		w.SetVolumeQuota(w.ProjectID(), "gigabytes", 7)
 		w.AddVolume(simulator.VolumeSpec{Name: "v", SizeGiB: 3})
 		limits := must[block.Limits](t)(w.Limits(ctx))
-		if want := (block.Limits{MaxVolumes: -1, UsedVolumes: 1, MaxGigabytes: 7, UsedGigabytes: 3}); limits != want {
+		if want := (block.Limits{MaxVolumes: -1, UsedVolumes: 1, MaxGigabytes: 7, UsedGigabytes: 3, MaxBackups: -1, MaxBackupGigabytes: -1}); limits != want {
 			t.Errorf("got %+v, want %+v", limits, want)
 		}
 		if _, err := w.CreateVolume(ctx, block.VolumeRequest{Name: "big", SizeGiB: 5}); !errors.Is(err, cloud.ErrQuota) {

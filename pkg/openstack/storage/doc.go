@@ -1,8 +1,9 @@
-// Package storage is the OpenStack client of the CSI driver: the Block Storage service
-// (https://docs.openstack.org/api-ref/block-storage/v3/) and the Compute service's volume attachments
-// (https://docs.openstack.org/api-ref/compute/), using the types of pkg/volumes/block. It satisfies
+// Package storage is the OpenStack client of the CSI driver. It calls the Block Storage service
+// (https://docs.openstack.org/api-ref/block-storage/v3/) and the volume attachments of the Compute service
+// (https://docs.openstack.org/api-ref/compute/). It uses the types of pkg/volumes/block, and implements
 // pkg/volumes/controller.Cloud.
 //
-// Each method is one call unless its contract says otherwise. A write is sent again after a lost response only if the
-// object's ID, which the services never reuse, makes that harmless; any other returns cloud.ErrAmbiguous.
+// Each method makes one API call unless its comment says otherwise. After a lost response, a write is sent again only
+// if it addresses an object by ID and repeating it is harmless; the services never reuse an ID. Any other write returns
+// cloud.ErrAmbiguous.
 package storage

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"underlay/internal/cloud"
-	"underlay/internal/hypervisor"
 	"underlay/pkg/openstack/session"
 )
 
-// Cinder and Nova name errors by their status alone ("badRequest"): they are distinguished by their messages.
+// Cinder and Nova name an error only after its HTTP status, such as "badRequest". The functions in this file therefore
+// distinguish errors by their messages.
 
 // invalidStatePrefixes are the prefixes of Cinder's 400 messages for an object that is in the wrong state for the call
 // (cinder/exception.py: InvalidVolume, InvalidSnapshot, InvalidBackup, InvalidGroup, InvalidGroupSnapshot). Nova uses
@@ -22,8 +22,9 @@ var invalidStatePrefixes = []string{
 	"Invalid volume: ", "Invalid snapshot: ", "Invalid backup: ", "Invalid Group: ", "Invalid GroupSnapshot: ",
 }
 
-// never are parts of such messages that mean a permanent error.
-var never = []string{
+// permanentErrorParts occur in messages that have one of invalidStatePrefixes, but describe an error that a retry
+// cannot fix.
+var permanentErrorParts = []string{
 	"are not in the same availability_zone",  // nova/volume/cinder.py, check_availability_zone
 	"does not match with snapshot.volume_id", // cinder/backup/api.py
 }
@@ -36,11 +37,11 @@ func isTransientStateError(message string) bool {
 	message = strings.TrimPrefix(message, novaWrapPrefix)
 	is := func(part string) bool { return strings.HasPrefix(message, part) }
 	has := func(part string) bool { return strings.Contains(message, part) }
-	return slices.ContainsFunc(invalidStatePrefixes, is) && !slices.ContainsFunc(never, has)
+	return slices.ContainsFunc(invalidStatePrefixes, is) && !slices.ContainsFunc(permanentErrorParts, has)
 }
 
-// refineCinder returns the class of a Cinder error whose status is not enough to classify it, or nil.
-func refineCinder(resp session.ErrorResponse) error {
+// classifyCinderError returns the class of a Cinder error whose status is not enough to classify it, or nil.
+func classifyCinderError(resp session.ErrorResponse) error {
 	// Cinder checks this before it does anything. The status is 503 for a new backup, and otherwise 404
 	// (cinder/api/contrib/backups.py).
 	if strings.HasPrefix(resp.Message, "Service cinder-backup could not be found") {
@@ -61,7 +62,8 @@ func refineCinder(resp session.ErrorResponse) error {
 // microversion. It comes as "itemNotFound" too (cinder/api/openstack/wsgi.py and nova/api/openstack/wsgi.py, dispatch).
 const unknownRouteMessage = "The resource could not be found."
 
-// classifyCinderNotFound classifies a 404 from Cinder. Volumes are treated as deleted based on this.
+// classifyCinderNotFound classifies a 404 from Cinder. It must be strict, because the driver treats a volume as deleted
+// after cloud.ErrNotFound.
 func classifyCinderNotFound(resp session.ErrorResponse) error {
 	switch {
 	case resp.Kind == itemNotFound && resp.Message == unknownRouteMessage:
@@ -73,11 +75,11 @@ func classifyCinderNotFound(resp session.ErrorResponse) error {
 	return classifyNotFound(resp)
 }
 
-// itemNotFound is the name that both services give to a 404 of their own.
+// itemNotFound is the fault name in the body of a 404 that comes from Cinder or Nova itself, and not from a proxy.
 const itemNotFound = "itemNotFound"
 
-// classifyNotFound treats a 404 as "not found" only if it comes from the service itself and is about the requested
-// object.
+// classifyNotFound returns cloud.ErrUnavailable for a 404 that does not come from the service itself, or that is about
+// another object than the requested one. It returns nil for a 404 that means that the object does not exist.
 func classifyNotFound(resp session.ErrorResponse) error {
 	if resp.Known && (resp.Kind != itemNotFound || resp.Message == unknownRouteMessage || namesOtherResource(resp)) {
 		return cloud.ErrUnavailable
@@ -99,8 +101,9 @@ func namesOtherResource(resp session.ErrorResponse) bool {
 	return len(about) > 0 && uuid.MatchString(resp.Message) && !slices.ContainsFunc(about, names)
 }
 
-// refineNova is refineCinder for Nova's volume attachments (nova/api/openstack/compute/volumes.py).
-func refineNova(resp session.ErrorResponse) error {
+// classifyNovaError returns the class of an error from Nova's volume attachments whose status is not enough to classify it, or
+// nil (nova/api/openstack/compute/volumes.py).
+func classifyNovaError(resp session.ErrorResponse) error {
 	switch resp.Status {
 	case http.StatusBadRequest:
 		if isTransientStateError(resp.Message) {
@@ -124,12 +127,12 @@ func mappedServers(message string) []string {
 	return uuid.FindAllString(list, -1)
 }
 
-// markHypervisorDown adds hypervisor.ErrDown to Nova's 409 for a server whose compute service is down
+// markHypervisorDown adds cloud.ErrHypervisorDown to Nova's 409 for a server whose compute service is down
 // (nova/compute/api.py, check_instance_host).
 func markHypervisorDown(err error) error {
 	refusal, ok := errors.AsType[*cloud.Error](err)
 	if ok && errors.Is(err, cloud.ErrBusy) && strings.HasPrefix(refusal.Message, "Service is unavailable at this time") {
-		return fmt.Errorf("%w: %w", hypervisor.ErrDown, err)
+		return fmt.Errorf("%w: %w", cloud.ErrHypervisorDown, err)
 	}
 	return err
 }

@@ -70,8 +70,8 @@ func (c *Client) Group(ctx context.Context, id string) (block.Group, error) {
 	return found.block(), err
 }
 
-// groupList does not rely on links: Cinder removes former consistency groups from a page before it decides that the page
-// is short, and so the last (cinder/api/v3/groups.py, _get_groups).
+// groupList pages by markers rather than by Cinder's links. Cinder removes former consistency groups from a page before
+// it checks whether the page is full, so it can omit the link to the next page (cinder/api/v3/groups.py, _get_groups).
 func (c *Client) groupList() session.Listing {
 	return session.Listing{
 		Op: opGroupList, Service: c.cinder, Path: []string{"groups", "detail"}, Key: "groups", Query: withVolumes(), Paging: session.ByMarkers,
@@ -90,8 +90,8 @@ func (c *Client) GroupsNamed(ctx context.Context, name string) ([]block.Group, e
 	return convert(found, err, cinderGroup.block)
 }
 
-// CreateGroup implements controller.Groups. Cinder's response has only the id and the name; the rest is as requested,
-// and creating.
+// CreateGroup implements controller.Groups. Cinder's response has only the ID and the name, so the other fields of the
+// result are copied from the request, and the status is creating.
 func (c *Client) CreateGroup(ctx context.Context, wanted block.Group) (block.Group, error) {
 	group := body{"group_type": wanted.Type, "volume_types": wanted.VolumeTypes}.set("name", wanted.Name).
 		set("description", wanted.Description).set("availability_zone", wanted.AvailabilityZone)
@@ -112,8 +112,8 @@ func (c *Client) SetGroupVolumes(ctx context.Context, id string, add, remove []s
 	return c.byID(ctx, session.Request{Op: opGroupUpdate, Service: c.cinder, Path: []string{"groups", id}, Body: body{"group": change}})
 }
 
-// DeleteGroup implements controller.Groups. It never deletes volumes: a
-// group that has some is refused.
+// DeleteGroup implements controller.Groups. It never deletes volumes, so Cinder refuses to delete a group that is not
+// empty.
 func (c *Client) DeleteGroup(ctx context.Context, id string) error {
 	if err := session.CheckID(id); err != nil {
 		return &cloud.Error{Class: cloud.ErrNotFound, Request: opGroupDelete.Name, Message: err.Error()}
@@ -139,7 +139,8 @@ func (c *Client) GroupSnapshotsNamed(ctx context.Context, name string) ([]block.
 	return convert(found, err, cinderGroupSnapshot.block)
 }
 
-// CreateGroupSnapshot implements controller.Groups. Cinder's response has only the id and the name; it is creating.
+// CreateGroupSnapshot implements controller.Groups. Cinder's response has only the ID and the name, so the status of
+// the result is set to creating.
 func (c *Client) CreateGroupSnapshot(ctx context.Context, name, groupID string) (block.GroupSnapshot, error) {
 	var resp struct {
 		Made cinderGroupSnapshot `json:"group_snapshot"`

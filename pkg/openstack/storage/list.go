@@ -13,9 +13,9 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-// filtered lists the objects that keep accepts. The filter in the query only saves traffic: Cinder's operator chooses
-// the filters that are allowed. Before 3.31 others are ignored, since then refused (cinder/api/common.py,
-// reject_invalid_filters).
+// filtered lists the objects for which keep returns true. It also sends key=value as a filter, but only to save
+// traffic, because the cloud's operator chooses which filters Cinder allows. Cinder ignores any other filter before
+// microversion 3.31, and rejects it from then on (cinder/api/common.py, reject_invalid_filters).
 func filtered[T any](ctx context.Context, c *Client, l session.Listing, key, value string, keep func(*T) bool) ([]T, error) {
 	with := l
 	with.Query = withParameter(l.Query, key, value)
@@ -32,8 +32,8 @@ func isFilterRefused(err error) bool {
 }
 
 // named lists the objects with exactly this name.
-func named[T any](ctx context.Context, c *Client, l session.Listing, name string, of func(T) string) ([]T, error) {
-	return filtered(ctx, c, l, "name", name, func(one *T) bool { return of(*one) == name })
+func named[T any](ctx context.Context, c *Client, l session.Listing, name string, field func(T) string) ([]T, error) {
+	return filtered(ctx, c, l, "name", name, func(one *T) bool { return field(*one) == name })
 }
 
 // page reads one page, oldest first, and the marker of the next. The operator's osapi_max_limit may make it shorter
@@ -50,17 +50,17 @@ func page[T any](ctx context.Context, c *Client, l session.Listing, marker strin
 	return found, next, err
 }
 
-// pageOfVolume is page for the objects of one volume, or of all (""). If the filter is not allowed, a page may be empty
-// although there is a next one.
+// pageOfVolume is like page, but returns only the objects of one volume, unless volumeID is "". If Cinder does not
+// allow that filter, a page may be empty although more pages follow.
 func pageOfVolume[T any](
-	ctx context.Context, c *Client, l session.Listing, volumeID, marker string, limit int, of func(T) string,
+	ctx context.Context, c *Client, l session.Listing, volumeID, marker string, limit int, field func(T) string,
 ) (found []T, next string, err error) {
 	with := l
 	with.Query = withParameter(l.Query, "volume_id", volumeID)
 	if found, next, err = page[T](ctx, c, with, marker, limit); isFilterRefused(err) {
 		found, next, err = page[T](ctx, c, l, marker, limit)
 	}
-	return slices.DeleteFunc(found, func(one T) bool { return volumeID != "" && of(one) != volumeID }), next, err
+	return slices.DeleteFunc(found, func(one T) bool { return volumeID != "" && field(one) != volumeID }), next, err
 }
 
 // withParameter returns a copy of the query with the parameter, unless that is empty.

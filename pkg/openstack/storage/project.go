@@ -36,9 +36,8 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 	return block.Limits{
 		MaxVolumes: absolute.Volumes, UsedVolumes: absolute.VolumesUsed,
 		MaxGigabytes: absolute.Gigabytes, UsedGigabytes: absolute.GigabytesUsed,
-		MaxBackups: max(absolute.Backups, 0), UsedBackups: absolute.BackupsUsed,
-		MaxBackupGigabytes: max(absolute.BackupGigabytes, 0), UsedBackupGigabytes: absolute.BackupGigabytesUsed,
-		ZeroBackups: absolute.Backups == 0, ZeroBackupGigabytes: absolute.BackupGigabytes == 0,
+		MaxBackups: absolute.Backups, UsedBackups: absolute.BackupsUsed,
+		MaxBackupGigabytes: absolute.BackupGigabytes, UsedBackupGigabytes: absolute.BackupGigabytesUsed,
 	}, err
 }
 

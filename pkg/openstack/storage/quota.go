@@ -17,7 +17,7 @@ var quotaMessages = []struct{ part, quota string }{
 	{"Maximum number of backups allowed", "backups"},
 }
 
-// withQuota adds to the refusal of a write which quota it is about, if the message tells.
+// withQuota wraps a quota error in a block.QuotaError if Cinder's message identifies the quota.
 func withQuota(err error) error {
 	refusal, ok := errors.AsType[*cloud.Error](err)
 	if !ok || !errors.Is(err, cloud.ErrQuota) {

@@ -11,8 +11,8 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// Writes of volumes. A repeated extend or retype is rejected with an error that looks final; setting metadata is
-// idempotent.
+// Operations that write volumes. Extend and retype are not idempotent, because Cinder rejects a repetition with an
+// error that looks permanent. Setting metadata is idempotent.
 var (
 	opVolumeCreate   = session.Operation{Name: "volume_create", Method: http.MethodPost}
 	opVolumeExpand   = session.Operation{Name: "volume_expand", Method: http.MethodPost}
@@ -25,7 +25,7 @@ var (
 // body holds the fields of one object in a request.
 type body map[string]any
 
-// set adds a text unless it is empty.
+// set adds a string field unless its value is empty.
 func (b body) set(key, value string) body {
 	if value != "" {
 		b[key] = value
@@ -47,7 +47,7 @@ func (c *Client) CreateVolume(ctx context.Context, wanted block.VolumeRequest) (
 		set("volume_type", wanted.Type).set("availability_zone", wanted.AvailabilityZone).
 		set("source_volid", wanted.SourceVolumeID).set("snapshot_id", wanted.SourceSnapshotID).
 		set("backup_id", wanted.SourceBackupID).set("group_id", wanted.GroupID).setMetadata(wanted.Metadata)
-	whole := body{"volume": volume}
+	payload := body{"volume": volume}
 	hints := map[string][]string{}
 	if len(wanted.SameHost) > 0 {
 		hints["same_host"] = wanted.SameHost
@@ -56,21 +56,21 @@ func (c *Client) CreateVolume(ctx context.Context, wanted block.VolumeRequest) (
 		hints["different_host"] = wanted.DifferentHost
 	}
 	if len(hints) > 0 {
-		whole["OS-SCH-HNT:scheduler_hints"] = hints
+		payload["OS-SCH-HNT:scheduler_hints"] = hints
 	}
-	of := c.cinder
+	service := c.cinder
 	if wanted.SourceBackupID != "" {
-		of = c.backups
+		service = c.backups
 	}
 	var resp struct{ Volume cinderVolume }
 	err := c.session.Send(ctx, session.Request{
-		Op: opVolumeCreate, Service: of, Path: []string{"volumes"}, Into: &resp,
+		Op: opVolumeCreate, Service: service, Path: []string{"volumes"}, Into: &resp,
 		BodyAt: func(minor int) (any, error) {
 			if wanted.SourceBackupID != "" && minor < fromBackup {
 				// An older Cinder ignores the backup and creates an empty volume.
 				return nil, unsupported(opVolumeCreate, fromBackup, "creating a volume from a backup")
 			}
-			return whole, nil
+			return payload, nil
 		},
 	})
 	created := resp.Volume.block()
@@ -78,8 +78,8 @@ func (c *Client) CreateVolume(ctx context.Context, wanted block.VolumeRequest) (
 	return created, withQuota(err)
 }
 
-// act runs an action on a volume.
-func (c *Client) act(ctx context.Context, op session.Operation, id, action string, what any) error {
+// volumeAction sends an action, such as os-extend, for a volume.
+func (c *Client) volumeAction(ctx context.Context, op session.Operation, id, action string, what any) error {
 	if err := session.CheckID(id); err != nil {
 		return &cloud.Error{Class: cloud.ErrNotFound, Request: op.Name, Message: err.Error()}
 	}
@@ -90,12 +90,12 @@ func (c *Client) act(ctx context.Context, op session.Operation, id, action strin
 
 // ExtendVolume implements controller.Volumes.
 func (c *Client) ExtendVolume(ctx context.Context, id string, sizeGiB int64) error {
-	err := withQuota(c.act(ctx, opVolumeExpand, id, "os-extend", body{"new_size": sizeGiB}))
+	err := withQuota(c.volumeAction(ctx, opVolumeExpand, id, "os-extend", body{"new_size": sizeGiB}))
 	var cloudErr *cloud.Error
 	if !errors.As(err, &cloudErr) || !errors.Is(cloudErr.Class, cloud.ErrBusy) || !strings.HasSuffix(cloudErr.Message, "currently in-use.") {
 		return err
 	}
-	if minor, asking := c.session.Minor(ctx, c.cinder); asking == nil && minor < extendInUse {
+	if minor, versionErr := c.session.Minor(ctx, c.cinder); versionErr == nil && minor < extendInUse {
 		return unsupported(opVolumeExpand, extendInUse, "extending an in-use volume")
 	}
 	return err
@@ -107,12 +107,12 @@ func (c *Client) Retype(ctx context.Context, id, volumeType string, migrate bool
 	if migrate {
 		policy = "on-demand"
 	}
-	return c.act(ctx, opVolumeRetype, id, "os-retype", body{"new_type": volumeType, "migration_policy": policy})
+	return c.volumeAction(ctx, opVolumeRetype, id, "os-retype", body{"new_type": volumeType, "migration_policy": policy})
 }
 
 // ResetError implements controller.VolumeChanger.
 func (c *Client) ResetError(ctx context.Context, id string) error {
-	return c.act(ctx, opVolumeReset, id, "os-reset_status", body{"status": string(block.StatusAvailable)})
+	return c.volumeAction(ctx, opVolumeReset, id, "os-reset_status", body{"status": string(block.StatusAvailable)})
 }
 
 // SetMetadata implements controller.VolumeChanger.
@@ -125,8 +125,8 @@ func (c *Client) SetMetadata(ctx context.Context, id string, metadata map[string
 	})
 }
 
-// Type implements controller.VolumeChanger, by one list of the types that the project may use: Cinder gets a single
-// type only by ID. An id wins over a name.
+// Type implements controller.VolumeChanger. It lists the types that the project may use, because Cinder can get a
+// single type only by ID. A matching ID takes precedence over a matching name.
 func (c *Client) Type(ctx context.Context, nameOrID string) (block.Type, error) {
 	type cinderType struct {
 		ID    string            `json:"id"`

@@ -3,7 +3,6 @@ package storage
 import (
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"underlay/internal/cloud"
@@ -32,17 +31,7 @@ func (c *Client) Zones(ctx context.Context) ([]string, error) {
 	return availableZones(all), err
 }
 
-// ComputeZones lists the availability zones of Nova. If the credentials may not read them, it returns the zones of the
-// project's servers.
-func (c *Client) ComputeZones(ctx context.Context) ([]string, error) {
-	all, err := c.readZones(ctx, c.nova)
-	if cloud.Forbidden(err) {
-		return c.readServerZones(ctx)
-	}
-	return availableZones(all), err
-}
-
-// AllZones returns the zones of Cinder, Nova and the project's servers. The result is cached.
+// AllZones implements controller.Project.
 func (c *Client) AllZones(ctx context.Context) (block.Zones, error) {
 	volume, err := c.zones.Get(ctx, zonesAge)
 	if err != nil && !cloud.Forbidden(err) {
@@ -54,8 +43,8 @@ func (c *Client) AllZones(ctx context.Context) (block.Zones, error) {
 	return zones, err
 }
 
-// readNovaZones reads Compute and Servers. A list that is denied is no error, so that it is not requested again while the
-// result is cached.
+// readNovaZones reads the fields Compute and Servers of block.Zones. A list that the credentials may not read is left
+// empty without an error, so that the result is cached and the list is not requested again each time.
 func (c *Client) readNovaZones(ctx context.Context) (block.Zones, error) {
 	compute, err := c.readZones(ctx, c.nova)
 	if err != nil && !cloud.Forbidden(err) && !isNotFoundOrUnsupported(err) {
@@ -66,15 +55,6 @@ func (c *Client) readNovaZones(ctx context.Context) (block.Zones, error) {
 		return block.Zones{}, err
 	}
 	return block.Zones{Compute: zoneNames(compute), Servers: servers}, nil
-}
-
-// HasRegionalStorage reports whether Cinder has a single zone, and the project has no server in a zone of that name.
-//
-// Deprecated: Use AllZones and block.Zones.Restricts.
-func (c *Client) HasRegionalStorage(ctx context.Context) (bool, error) {
-	zones, err := c.AllZones(ctx)
-	all := slices.Concat(zones.Volume, zones.Disabled)
-	return err == nil && len(all) == 1 && !slices.Contains(zones.Servers, all[0]), err
 }
 
 // availableZones returns the sorted names of the zones that can be used.

@@ -1,10 +1,12 @@
 package block
 
-// ClusterID returns the ID of the cluster that a volume belongs to, or "" if it has only a name. After a handover that
-// is the new cluster, whose ID has replaced the name; earlier releases leave MetadataClusterID as it was.
-// A restore copies the metadata of the backup's volume, so an ID that only came with that says nothing.
+// ClusterID returns the ID of the cluster that owns the volume, or "" if the metadata have only the cluster's name.
+//
+// After a handover, the new cluster owns the volume, and its ID is in MetadataCluster in place of the name. (A handover
+// by an earlier release left the old ID in MetadataClusterID.) A restore copies the metadata of the volume that was
+// backed up, so the ID of a restored volume is ignored unless the driver wrote it after the restore.
 func (v Volume) ClusterID() string {
-	if v.Holder() != "" {
+	if v.HandedOverTo() != "" {
 		return v.Metadata[MetadataCluster]
 	}
 	if v.SourceBackupID != "" && v.Metadata[MetadataRestoredAs] != v.ID {

@@ -1,5 +1,7 @@
 package block
 
+import "underlay/internal/cloud"
+
 // Names that are shared by users, the sidecars, the controller service and the node service. Those
 // with the prefix cinder.csi.openstack.org are the same as in cinder-csi-plugin, so that both
 // drivers can use the same volumes.
@@ -8,10 +10,10 @@ const (
 	DriverName = "cinder.csi.openstack.org"
 
 	// TopologyZone is the topology segment of a volume and of a node.
-	TopologyZone = "topology.cinder.csi.openstack.org/zone"
+	TopologyZone = cloud.VolumeZoneKey
 
-	// ContextResize in a volume context is "true" if the volume may be larger than its source: its
-	// filesystem must grow.
+	// ContextResize in a volume context is "true" if the volume may be larger than its source, so that its filesystem
+	// must be expanded.
 	ContextResize = "cinder.csi.openstack.org/resizeRequired"
 	// ContextOrigin in a volume context is what the volume was created from, one of the Origin
 	// values. It is absent for an empty volume and for one that another driver created.
@@ -22,8 +24,8 @@ const (
 	// MetadataCluster in the metadata of a volume, snapshot or backup is the cluster that created
 	// it (--cluster).
 	MetadataCluster = "cinder.csi.openstack.org/cluster"
-	// MetadataClusterID, beside MetadataCluster, is the ID of that cluster: the UID of its namespace kube-system.
-	// It is absent where the driver that created the object could not read the namespace.
+	// MetadataClusterID is written together with MetadataCluster, and is the ID of that cluster: the UID of its
+	// namespace kube-system. It is absent if the driver that created the object could not read the namespace.
 	MetadataClusterID = "underlay/cluster-id"
 	// MetadataRestoredAs in the metadata of a restored volume is the volume's own ID. It shows that MetadataClusterID was
 	// written after the restore, and was not copied from the backup.
@@ -36,15 +38,17 @@ const (
 	// metadata cannot mark such a volume, because every volume that is restored from the backup inherits them.
 	TemporaryDescription = "Temporary volume for a backup, created by " + DriverName
 
-	// MetadataFilesystem and MetadataAccessModes in the metadata of a volume say how it was requested, for the case
-	// that its PersistentVolume is lost: a filesystem type or RawBlock, and access modes of Kubernetes, separated by commas.
+	// MetadataFilesystem and MetadataAccessModes in the metadata of a volume record what the PVC requested, so that a
+	// lost PersistentVolume can be rebuilt. The first is a filesystem type or RawBlock. The second is a comma-separated
+	// list of Kubernetes access modes.
 	MetadataFilesystem  = "cinder.csi.openstack.org/fstype"
 	MetadataAccessModes = "cinder.csi.openstack.org/access-modes"
-	// MetadataHolder in the metadata of a volume that was handed over is the name of its PersistentVolume in the new
-	// cluster. The volume context of that has the same key and value.
-	MetadataHolder = "cinder.csi.openstack.org/handed-over-to"
+	// MetadataHandedOverTo is set on a volume that `underlay handover` has moved to another cluster. Its value is the name of
+	// the volume's PersistentVolume in the new cluster. That PersistentVolume has the same key and value in its volume
+	// context.
+	MetadataHandedOverTo = "cinder.csi.openstack.org/handed-over-to"
 
-	// RawBlock is MetadataFilesystem of a volume with volumeMode Block.
+	// RawBlock is the value of MetadataFilesystem for a volume with volumeMode Block.
 	RawBlock = "block"
 
 	// SecretCloud is the key of a CSI secret that selects the cloud.
@@ -58,12 +62,15 @@ const (
 	OriginBackup   = "backup"
 )
 
-// The keys of the PublishContext from ControllerPublishVolume: the device name of the hypervisor,
-// and the size of the volume in bytes, by which the node recognizes a device that has not grown
-// yet. PublishEncrypted is "true" if the volume type encrypts the volume, so that unwritten blocks
-// read as random data. PublishShared is "true" if other nodes may have the volume attached too, else
-// "false". A VolumeAttachment keeps its first context, so one from cinder-csi-plugin has only
-// PublishDevice, and one from an earlier release lacks PublishShared.
+// The keys of the PublishContext that ControllerPublishVolume returns:
+//
+// PublishDevice is the device name that the hypervisor reports. PublishSize is the size of the volume in bytes, by
+// which the node service recognizes a device that has not grown yet. PublishEncrypted is "true" if the volume type
+// encrypts the volume, so that unwritten blocks read as random data. PublishShared is "true" if other nodes may have
+// the volume attached too, and otherwise "false".
+//
+// A VolumeAttachment keeps the context that it got first. If cinder-csi-plugin attached the volume, the context has
+// only PublishDevice. If an earlier release of this driver did, it lacks PublishShared.
 const (
 	PublishDevice = "DevicePath"
 	PublishSize   = "cinder.csi.openstack.org/sizeBytes"

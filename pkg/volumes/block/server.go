@@ -4,7 +4,7 @@ package block
 // "vm status").
 type ServerStatus string
 
-// The statuses on which decisions depend. Nova attaches and detaches in the first seven
+// The server statuses that the driver distinguishes. Nova can attach and detach volumes in the first seven
 // (nova/compute/api.py, attach_volume and detach_volume, check_instance_state).
 const (
 	ServerActive           ServerStatus = "ACTIVE"
@@ -19,7 +19,7 @@ const (
 	ServerBuild            ServerStatus = "BUILD"
 	ServerError            ServerStatus = "ERROR"
 	ServerDeleted          ServerStatus = "DELETED"
-	// ServerGone is not a status of Nova: it means a 404.
+	// ServerGone is not a status of Nova. The driver uses it for a server for which Nova returns 404.
 	ServerGone ServerStatus = "gone"
 )
 
@@ -37,8 +37,8 @@ type Server struct {
 	Locked bool
 }
 
-// MappedError is Nova's refusal to attach a volume that it lists at other servers, whatever Cinder
-// says. It has the text and the class of Err.
+// MappedError means that Nova refuses to attach a volume because its block device mappings already have the volume on
+// other servers, regardless of what Cinder reports. The message and the error class are those of Err.
 type MappedError struct {
 	ServerIDs []string
 	Err       error
@@ -61,20 +61,18 @@ type Message struct {
 	ResourceID, Text, EventID string
 }
 
-// Limits are the quotas of the project and their use. -1 is no limit.
+// Limits are the project's Cinder quotas and their usage. A maximum of -1 means that there is no limit.
 type Limits struct {
-	MaxVolumes, UsedVolumes     int64
-	MaxGigabytes, UsedGigabytes int64
-	// MaxBackups and MaxBackupGigabytes are 0 unless Cinder shows a limit.
+	MaxVolumes, UsedVolumes                 int64
+	MaxGigabytes, UsedGigabytes             int64
 	MaxBackups, UsedBackups                 int64
 	MaxBackupGigabytes, UsedBackupGigabytes int64
-	// ZeroBackups and ZeroBackupGigabytes are true if Cinder shows the limit 0, which allows no backup.
-	ZeroBackups, ZeroBackupGigabytes bool
 }
 
-// QuotaError is Cinder's refusal of a write that would exceed a known quota. It has the text and the class of Err.
+// QuotaError means that Cinder refused a write because of a quota, and that its message identifies the quota. The
+// message and the error class are those of Err.
 type QuotaError struct {
-	// Quota is its name in `openstack quota set`, such as "per-volume-gigabytes".
+	// Quota is the flag of `openstack quota set` that raises the quota, such as "per-volume-gigabytes".
 	Quota string
 	Err   error
 }
@@ -86,8 +84,8 @@ func (e *QuotaError) Unwrap() error { return e.Err }
 type Type struct {
 	ID, Name    string
 	Multiattach bool
-	// ExtraSpecs are the extra specs that the project sees, including that for multiattach. nil
-	// means that Cinder shows none to projects (access_types_extra_specs, for administrators only
-	// before Xena).
+	// ExtraSpecs are the extra specs that the project may read, including the one for multiattach. It is nil if Cinder
+	// hides all of them, which is the default before Xena (policy access_types_extra_specs). Multiattach is then false
+	// for every type.
 	ExtraSpecs map[string]string
 }

@@ -9,7 +9,7 @@ import (
 // (cinder/objects/fields.py, SnapshotStatus, BackupStatus, GroupSnapshotStatus).
 type SnapshotStatus string
 
-// The statuses on which decisions depend.
+// The statuses that the driver distinguishes.
 const (
 	SnapshotCreating      SnapshotStatus = "creating"
 	SnapshotAvailable     SnapshotStatus = "available"
@@ -18,7 +18,7 @@ const (
 	SnapshotRestoring     SnapshotStatus = "restoring"
 	SnapshotError         SnapshotStatus = "error"
 	SnapshotErrorDeleting SnapshotStatus = "error_deleting"
-	// SnapshotGone is not a status of Cinder: it means a 404.
+	// SnapshotGone is not a status of Cinder. The driver uses it for an object for which Cinder returns 404.
 	SnapshotGone SnapshotStatus = "gone"
 )
 
@@ -40,7 +40,7 @@ type Snapshot struct {
 	GroupSnapshotID string
 	Metadata        map[string]string
 	CreatedAt       time.Time
-	// UpdatedAt is as for a Volume.
+	// UpdatedAt is the time of the last change, or zero if there was none.
 	UpdatedAt time.Time
 }
 
@@ -62,16 +62,18 @@ type Backup struct {
 	FailReason string
 	Metadata   map[string]string
 	CreatedAt  time.Time
-	// DataAt is the time of the data in the backup: if it was created from a snapshot, when that was taken.
+	// DataAt is the point in time that the backup's data represent. For a backup of a snapshot, it is when the snapshot
+	// was taken.
 	DataAt time.Time
-	// UpdatedAt is as for a Volume.
+	// UpdatedAt is the time of the last change, or zero if there was none.
 	UpdatedAt time.Time
 	// Incremental is true if the backup is based on the one before it.
 	Incremental bool
-	// HasKey is true if the backup is of an encrypted volume, and Cinder shows that: from microversion 3.64, and not
-	// with one fixed key for the whole cloud (cinder/api/v3/views/backups.py).
+	// HasKey is true if Cinder reports an encryption key for the backup. It does so for the backup of an encrypted
+	// volume from microversion 3.64, unless the whole cloud uses one fixed key (cinder/api/v3/views/backups.py).
 	HasKey bool
-	// NoObjects is true if the backup is complete, and Cinder counts 0 files or objects for its data.
+	// NoObjects is true if the backup is complete and its object_count is 0, which is always the case with the Ceph
+	// backup driver.
 	NoObjects bool
 }
 

@@ -8,7 +8,7 @@ import (
 // Status is the status of a volume (cinder/objects/fields.py, VolumeStatus).
 type Status string
 
-// The volume statuses on which decisions depend.
+// The volume statuses that the driver distinguishes.
 const (
 	StatusCreating         Status = "creating"
 	StatusAvailable        Status = "available"
@@ -34,7 +34,7 @@ const (
 	StatusErrorManaging    Status = "error_managing"
 	StatusErrorAttaching   Status = "error_attaching"
 	StatusErrorDetaching   Status = "error_detaching"
-	// StatusGone is not a status of Cinder: it means a 404.
+	// StatusGone is not a status of Cinder. The driver uses it for a volume for which Cinder returns 404.
 	StatusGone Status = "gone"
 )
 
@@ -47,8 +47,8 @@ type Volume struct {
 	// Type is the name of the volume type.
 	Type             string
 	AvailabilityZone string
-	// At most one of these is set: the source of the volume. Cinder shows the backup only after the
-	// restore.
+	// These identify the source of the volume, and at most one is set. Cinder reports SourceBackupID only after the
+	// restore has finished.
 	SourceVolumeID, SourceSnapshotID, SourceBackupID string
 	Encrypted, Multiattach                           bool
 	GroupID                                          string
@@ -57,12 +57,13 @@ type Volume struct {
 	Metadata        map[string]string
 	Attachments     []Attachment
 	CreatedAt       time.Time
-	// UpdatedAt is the time of the last change, so the status is at least that old; zero if there was none.
+	// UpdatedAt is the time of the last change, or zero if there was none. The volume has had its status at least since
+	// then.
 	UpdatedAt time.Time
 }
 
-// Attachment is the attachment of a volume to a server as the volume shows it. While a volume is
-// being attached, it may be missing.
+// Attachment is an entry in the list of a volume's attachments. Cinder may omit an attachment that is still in
+// progress.
 type Attachment struct {
 	// ID is the ID of the attachment in Cinder, ServerID that of the server in Nova.
 	ID, ServerID string
@@ -82,10 +83,11 @@ func (v Volume) AttachedTo(serverID string) (Attachment, bool) {
 	return Attachment{}, false
 }
 
-// Holder returns the PersistentVolume to which the volume was handed over, or "". Its name has the volume's ID: a
-// volume that is restored from a backup inherits the metadata, and belongs to whoever restores it.
-func (v Volume) Holder() string {
-	if name := v.Metadata[MetadataHolder]; strings.Contains(name, v.ID) {
+// HandedOverTo returns the name of the PersistentVolume to which `underlay handover` has moved the volume, or "". The name
+// counts only if it contains the volume's ID, because a volume that is restored from a backup inherits the metadata but
+// belongs to the cluster that restored it.
+func (v Volume) HandedOverTo() string {
+	if name := v.Metadata[MetadataHandedOverTo]; strings.Contains(name, v.ID) {
 		return name
 	}
 	return ""
@@ -116,4 +118,13 @@ type VolumeRequest struct {
 	Metadata                                         map[string]string
 	// SameHost and DifferentHost are volume IDs for scheduler hints.
 	SameHost, DifferentHost []string
+}
+
+// IdleStatus returns the status that the volume has when no operation runs or has failed. Nova attaches and detaches only
+// in that status.
+func (v Volume) IdleStatus() Status {
+	if len(v.Attachments) > 0 {
+		return StatusInUse
+	}
+	return StatusAvailable
 }

@@ -3,29 +3,32 @@ package block
 import (
 	"slices"
 
+	"underlay/internal/cloud"
 	"underlay/internal/lists"
 )
 
 // Zones are the availability zones of a cloud. A list is empty if the credentials may not read it.
 type Zones struct {
-	// Volume are the zones in which Cinder creates volumes, and Disabled are its other zones.
+	// Volume lists the zones in which Cinder creates volumes, and Disabled lists Cinder's other zones.
 	Volume, Disabled []string
-	// Compute are Nova's zones, including unavailable ones.
+	// Compute lists Nova's zones, including unavailable ones.
 	Compute []string
-	// Servers are the zones of the project's servers.
+	// Servers lists the zones in which the project has servers.
 	Servers []string
 }
 
-// Restricts reports whether only nodes in a zone of Cinder can use the volumes in it. That holds for a zone that Nova has
-// too, because Nova may refuse to attach across zones (cross_az_attach). A zone that Nova lacks never restricts a volume,
-// unless nodes have it as their topology label. nodes are the known values of that label.
+// Restricts reports whether the volumes in a Cinder zone can be used only by nodes in that zone. This is assumed if
+// Nova has a zone of the same name, because Nova may refuse to attach across zones (cross_az_attach). A zone that Nova
+// lacks does not restrict its volumes, unless nodes have it as their topology label. nodes lists the known values of
+// that label.
 func (z Zones) Restricts(zone string, nodes []string) bool {
-	labels := lists.Map(slices.Concat(z.Compute, z.Servers, nodes), ZoneLabel)
-	inNova := func(name string) bool { return slices.Contains(labels, ZoneLabel(name)) }
-	// Both services name a zone DefaultZone unless told otherwise, so that name alone does not show that their zones match.
+	labels := lists.Map(slices.Concat(z.Compute, z.Servers, nodes), cloud.VolumeZoneValue)
+	inNova := func(name string) bool { return slices.Contains(labels, cloud.VolumeZoneValue(name)) }
+	// DefaultZone is the default name in both Cinder and Nova, so finding it in both does not prove that they use the
+	// same zones.
 	shared := func(name string) bool { return name != DefaultZone && inNova(name) }
 	switch {
-	case slices.Contains(lists.Map(nodes, ZoneLabel), ZoneLabel(zone)):
+	case slices.Contains(lists.Map(nodes, cloud.VolumeZoneValue), cloud.VolumeZoneValue(zone)):
 		return true
 	case zone == "" || !shared(zone) && !slices.ContainsFunc(slices.Concat(z.Volume, z.Disabled), shared):
 		return false

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
 )
 
@@ -21,7 +22,7 @@ func TestZones_Unrestricted(t *testing.T) {
 		"Nova's zones cannot be read":          {block.Zones{Volume: names{"a", "b", "nova"}, Servers: names{"a"}}, nil, names{"nova"}},
 		"only a disabled zone matches":         {block.Zones{Volume: names{"b"}, Disabled: names{"a"}}, names{"a"}, nil},
 		"a node is in a zone that Nova lacks":  {block.Zones{Volume: names{"a", "b"}, Compute: names{"a"}}, names{"a", "c"}, nil},
-		"the label differs from the zone name": {block.Zones{Volume: names{"Zone 1"}}, names{block.ZoneLabel("Zone 1")}, nil},
+		"the label differs from the zone name": {block.Zones{Volume: names{"Zone 1"}}, names{cloud.VolumeZoneValue("Zone 1")}, nil},
 	} {
 		if got := c.zones.Unrestricted(c.nodes); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

@@ -1,6 +1,6 @@
-// Package cluster is what the controller service asks of the Kubernetes API: it reads claims and
-// records events, with the service account of its Pod or a kubeconfig. It uses client-go's REST
-// client, and no clientset (docs/adr/0005-a-small-driver.md).
+// Package cluster is the CSI driver's client for the Kubernetes API. It reads PVCs and a few other objects, and records
+// events, using the service account of the Pod or a kubeconfig. It uses client-go's REST client rather than a clientset
+// (docs/adr/0005-a-small-driver.md).
 package cluster
 
 import (
@@ -20,8 +20,8 @@ import (
 // Options configure access to the API server. Files are read again for each request, since
 // credentials are renewed.
 type Options struct {
-	// URL is that of the API server, e.g. https://10.96.0.1:443. It overrides the server of the
-	// kubeconfig; "" does not.
+	// URL is the address of the API server, such as https://10.96.0.1:443. If it is set, it overrides the server in the
+	// kubeconfig.
 	URL string
 	// Folder has the files token and ca.crt of a service account. Without it, requests have no
 	// credentials.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"underlay/internal/text"
+	"underlay/pkg/volumes/controller"
 )
 
 // Object is the object of an event.
@@ -18,10 +19,6 @@ type Object struct {
 	// Namespace is "" for a Node or a PersistentVolume.
 	Namespace, Name, UID string
 }
-
-// maxEventMessage is the limit of the API server (validateEvent in
-// k8s.io/kubernetes/pkg/apis/core/validation/events.go).
-const maxEventMessage = 1024
 
 type reference struct {
 	APIVersion string `json:"apiVersion"`
@@ -59,7 +56,7 @@ func (c *Client) Event(ctx context.Context, on Object, component, kind, reason, 
 		APIVersion: "v1", Kind: "Event",
 		Metadata:       map[string]string{"namespace": namespace, "name": on.Name + "." + strconv.FormatInt(now.UnixNano(), 16)},
 		InvolvedObject: reference(on),
-		Type:           kind, Reason: reason, Message: text.Fit(message, maxEventMessage),
+		Type:           kind, Reason: reason, Message: text.Fit(message, controller.MaxEventMessage),
 		Source:         map[string]string{"component": component, "host": host},
 		FirstTimestamp: at, LastTimestamp: at, Count: 1,
 	}

@@ -36,7 +36,8 @@ func (o Options) config() (*rest.Config, error) {
 	return config, nil
 }
 
-// fromPod uses no proxy and sends no token over plain HTTP, so that only the API server gets it.
+// fromPod returns the configuration for the Pod's service account. It uses no proxy and sends no token over plain HTTP,
+// so that only the API server gets the token.
 func (o Options) fromPod() *rest.Config {
 	config := &rest.Config{Host: o.URL, Proxy: func(*http.Request) (*url.URL, error) { return nil, nil }}
 	if o.Folder != "" && !strings.HasPrefix(o.URL, "http://") {
@@ -68,8 +69,8 @@ func (o Options) fromKubeconfig() (*rest.Config, error) {
 	if cluster.Server == "" {
 		return nil, errors.New("the cluster has no server")
 	}
-	current.Namespace = "" // unused, and so no reason to refuse the file
-	if err := relax(cluster, all.AuthInfos[current.AuthInfo]); err != nil {
+	current.Namespace = "" // the driver does not use it, so an invalid one must not cause an error
+	if err := normalizeKubeconfig(cluster, all.AuthInfos[current.AuthInfo]); err != nil {
 		return nil, err
 	}
 	config, err := clientcmd.NewNonInteractiveClientConfig(*all, all.CurrentContext, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
@@ -79,10 +80,12 @@ func (o Options) fromKubeconfig() (*rest.Config, error) {
 	return config, err
 }
 
-// relax settles what clientcmd would refuse and the driver has always taken: data wins over a file, other credentials
-// over an exec plugin, that needs no interactiveMode, and a server with a path no scheme. With the files read here,
-// client-go starts no goroutine that watches them.
-func relax(cluster *api.Cluster, user *api.AuthInfo) error {
+// normalizeKubeconfig resolves ambiguities that clientcmd would reject. Inline data take precedence over a file, and
+// other credentials over an exec plugin. An exec plugin needs no interactiveMode, and a server with TLS settings needs
+// no scheme.
+//
+// It also reads the certificate files, so that client-go starts no goroutine to watch them.
+func normalizeKubeconfig(cluster *api.Cluster, user *api.AuthInfo) error {
 	for _, field := range []struct {
 		name string
 		file *string
@@ -140,8 +143,8 @@ func load(files []string) (*api.Config, error) {
 
 var yamlLine = regexp.MustCompile(`line \d+`)
 
-// loadFile differs from clientcmd.LoadFromFile in that it has a limit of size, quotes no secret in errors, and takes
-// a token that looks like a number and a name that occurs twice.
+// loadFile reads one kubeconfig. Unlike clientcmd.LoadFromFile, it limits the size of the file, quotes no secret in
+// errors, and accepts a token that looks like a number and a name that occurs twice.
 func loadFile(file string) (*api.Config, error) {
 	content, err := smallfile.Read(file)
 	if err != nil {

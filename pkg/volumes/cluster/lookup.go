@@ -9,7 +9,7 @@ import (
 	"underlay/pkg/volumes/controller"
 )
 
-// resources has for each kind the name in paths, and the API versions that may serve it, newest first.
+// resources has, for each kind, the resource name in URLs and the API versions that may serve it, newest first.
 var resources = map[controller.Kind]struct {
 	plural   string
 	versions []string
@@ -22,7 +22,7 @@ var resources = map[controller.Kind]struct {
 	}},
 }
 
-// locate returns the object that an event about the subject belongs on. It needs no right that the
+// locate returns the object that an event about the subject belongs on. It needs no permission that the
 // sidecars in the same Pod do not have.
 func (c *Client) locate(ctx context.Context, subject controller.Subject) (Object, error) {
 	var failures []error
@@ -85,8 +85,8 @@ func (v persistentVolume) eventObject() Object {
 	return Object{APIVersion: "v1", Kind: string(controller.KindPersistentVolume), Name: v.Metadata.Name, UID: v.Metadata.UID}
 }
 
-// persistentVolume returns the PersistentVolume of a volume. It lists all only if it does not have
-// the likely name, as for an imported volume: the API cannot select by volume handle.
+// persistentVolume returns the PersistentVolume of a volume. It tries likelyName first. If that does not match, as for
+// an imported volume, it lists all PersistentVolumes, because the API cannot select by volume handle.
 func (c *Client) persistentVolume(ctx context.Context, likelyName, volumeID string) (persistentVolume, error) {
 	var likely persistentVolume
 	if likelyName != "" && c.do(ctx, request{apiVersion: "v1", resource: "persistentvolumes", name: likelyName}, &likely) == nil && likely.has(volumeID) {

@@ -7,7 +7,8 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// ServerIDs returns the servers on which the driver's node service has registered, of the first 200 nodes.
+// ServerIDs returns the IDs of the servers on which the driver's node service has registered. It reads only the first
+// 200 CSINodes.
 func (c *Client) ServerIDs(ctx context.Context) ([]string, error) {
 	var page struct {
 		Items []struct {
@@ -30,7 +31,7 @@ func (c *Client) ServerIDs(ctx context.Context) ([]string, error) {
 	return ids, nil
 }
 
-// HasNodeIn implements controller.Nodes. It needs no right that external-provisioner does not have.
+// HasNodeIn implements controller.Nodes. It needs no permission that external-provisioner does not have.
 func (c *Client) HasNodeIn(ctx context.Context, zoneLabel string) (bool, error) {
 	var page struct{ Items []struct{} }
 	query := map[string]string{"labelSelector": block.TopologyZone + "=" + zoneLabel, "limit": "1"}

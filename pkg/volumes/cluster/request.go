@@ -23,10 +23,10 @@ import (
 	"underlay/internal/version"
 )
 
-// timeout bounds one request, and so the delay of a volume by the annotations of its claim.
+// timeout limits one request, and with it how long reading a PVC's annotations can delay the creation of a volume.
 const timeout = 15 * time.Second
 
-// request is a GET of an object or a list, or with a body a POST.
+// request is a GET of an object or a list. If it has a body, it is a POST.
 type request struct {
 	apiVersion, namespace, resource, name string
 	query                                 map[string]string

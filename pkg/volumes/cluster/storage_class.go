@@ -11,7 +11,7 @@ import (
 // legacyClassAnnotation takes precedence over the storageClassName of a claim.
 const legacyClassAnnotation = "volume.beta.kubernetes.io/storage-class"
 
-// HasAllowedTopologies implements controller.StorageClasses. It needs no right that external-provisioner does not have.
+// HasAllowedTopologies implements controller.StorageClasses. It needs no permission that external-provisioner does not have.
 func (c *Client) HasAllowedTopologies(ctx context.Context, claim controller.Claim) (bool, error) {
 	var found struct {
 		Metadata struct{ Annotations map[string]string }

@@ -15,8 +15,9 @@ import (
 )
 
 // The accessible topology of a new volume becomes the node affinity of its PersistentVolume, which cannot be changed.
-// external-provisioner requests the allowedTopologies of the StorageClass or, without them, the zones in which a node plugin
-// is registered at that moment. A request does not show which, so the driver reads the class.
+// external-provisioner requests the allowedTopologies of the StorageClass or, if there are none, the zones in which a
+// node plugin is registered at that moment. The two cases look the same in the request, so the driver reads the
+// StorageClass.
 
 // StorageClasses looks up the StorageClass of a claim.
 type StorageClasses interface {
@@ -24,9 +25,10 @@ type StorageClasses interface {
 	HasAllowedTopologies(ctx context.Context, claim Claim) (bool, error)
 }
 
-// classPatience is how long new volumes wait while their classes cannot be read. In a hosted control plane, the driver may
-// never reach the API server of its sidecars.
-const classPatience = time.Minute
+// classReadGracePeriod is how long CreateVolume keeps failing while StorageClasses cannot be read. After that, the
+// driver assumes that they have no allowedTopologies. In a hosted control plane, it may never be able to reach the API
+// server that its sidecars use.
+const classReadGracePeriod = time.Minute
 
 // accessibleTopology returns where a new volume can be used.
 func (c *creation) accessibleTopology(ctx context.Context, v block.Volume) ([]*csi.Topology, error) {
@@ -64,7 +66,7 @@ func (c *creation) hasAllowedTopologies(ctx context.Context) (bool, error) {
 	if !isAnyOf(err, cloud.ErrNotFound, cloud.ErrDenied) {
 		now := time.Now()
 		c.s.classesFailingSince.CompareAndSwap(nil, &now)
-		if since := c.s.classesFailingSince.Load(); since == nil || now.Sub(*since) < classPatience {
+		if since := c.s.classesFailingSince.Load(); since == nil || now.Sub(*since) < classReadGracePeriod {
 			return false, readError(ctx, "find the topology of volume "+c.request.name, err)
 		}
 	}
@@ -72,13 +74,9 @@ func (c *creation) hasAllowedTopologies(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// addComputeZones repeats each of the requested topologies for the other zones of Nova.
+// addComputeZones returns the requested topologies, plus a copy of each for every other zone of Nova.
 func (p *project) addComputeZones(ctx context.Context, requested []*csi.Topology) ([]*csi.Topology, error) {
-	lister, supported := p.Cloud.(zoneLister)
-	if !supported {
-		return requested, nil
-	}
-	zones, err := lister.AllZones(ctx)
+	zones, err := p.AllZones(ctx)
 	if err != nil {
 		return nil, readError(ctx, "list availability zones", err)
 	}
@@ -86,7 +84,7 @@ func (p *project) addComputeZones(ctx context.Context, requested []*csi.Topology
 	for _, t := range lists.Filter(requested, func(t *csi.Topology) bool { return t.GetSegments()[block.TopologyZone] != "" }) {
 		for _, zone := range slices.Concat(zones.Compute, zones.Servers) {
 			segments := maps.Clone(t.GetSegments())
-			segments[block.TopologyZone] = block.ZoneLabel(zone)
+			segments[block.TopologyZone] = cloud.VolumeZoneValue(zone)
 			if !slices.ContainsFunc(all, func(other *csi.Topology) bool { return maps.Equal(other.GetSegments(), segments) }) {
 				all = append(all, &csi.Topology{Segments: segments})
 			}

@@ -31,7 +31,7 @@ func (a *ambiguousAttaches) add(volume, server string) {
 	a.deadlines[[2]string{volume, server}] = time.Now().Add(ambiguousAttachTimeout)
 }
 
-// remove forgets the request: its outcome is known.
+// remove forgets a request once its outcome is known.
 func (a *ambiguousAttaches) remove(volume, server string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

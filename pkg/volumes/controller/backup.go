@@ -17,10 +17,12 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// backup repeats until the backup is started or has failed. A snapshot of the same name fixes the point in time,
-// and lets the volume be attached and detached meanwhile. Cinder backs up a temporary volume that is created from the
-// snapshot or, where that is safe, the snapshot itself (see backup_driver.go). Both are deleted when the backup is
-// ready, has failed or is deleted.
+// backup finds or starts the requested backup, and returns once it has started or failed.
+//
+// It first takes a snapshot with the same name, which fixes the point in time and lets the volume be attached and
+// detached during the backup. Cinder then backs up a temporary volume that is created from the snapshot or, where that
+// is safe, the snapshot itself (see backup_driver.go). Both are deleted when the backup is ready, has failed or is
+// deleted.
 func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 	c.question = verdict.CreateBackup
 	if err := c.p.writes.wait(ctx, c.backupKey()); err != nil {
@@ -40,18 +42,18 @@ func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 			return taken, err
 		}
 		if taken.status == block.SnapshotCreating {
-			c.watchProgress(ctx, taken)
+			c.reportSlowBackup(ctx, taken)
 		}
 		if err := c.p.deleteFinishedSource(ctx, taken); err != nil {
 			if _, reported := c.p.reportedBackups.Load(taken.id); reported {
 				return taken, err
 			}
 			klog.FromContext(ctx).Error(err, "The temporary volume or snapshot of a backup is not deleted yet; the next call tries again", "backup", taken.id)
-			taken.status = block.SnapshotCreating // no response has returned its ID, so no caller could delete it
+			taken.status = block.SnapshotCreating // it was never returned, so after an error no caller could delete it
 			return taken, nil
 		}
 		if _, reported := c.p.reportedBackups.Load(taken.id); taken.status == block.SnapshotError && !reported {
-			return taken, nil // not ready; no response has returned its ID, so no caller could delete it
+			return taken, nil // not ready; it was never returned, so after an error no caller could delete it
 		}
 		ended, err := c.step(ctx, taken, duplicates, c.requestBackup)
 		if ended || err != nil {
@@ -60,15 +62,16 @@ func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 	}
 }
 
-// watchProgress records the event for a backup that takes too long. The call still succeeds: after
-// an error that is not final, external-snapshotter would not let the VolumeSnapshot be deleted.
-func (c *copyOperation) watchProgress(ctx context.Context, backup volumeCopy) {
+// reportSlowBackup records an event if a backup takes too long. The RPC still succeeds, because after a retriable error
+// external-snapshotter would block the deletion of the VolumeSnapshot.
+func (c *copyOperation) reportSlowBackup(ctx context.Context, backup volumeCopy) {
 	r := backup.remedy
 	r.Since = cmp.Or(r.Since, backup.created)
 	_ = c.s.report(ctx, operation{"CreateSnapshot", "finish " + backup.id, eventSnapshotNotCreated, c.subject()}, withRemedy(aborted("backup %s is still being created", backup.id), r))
 }
 
-// backupWriteError is writeError for a write that needs cinder-backup, which many clouds do not run.
+// backupWriteError is like writeError, and adds a remedy if the cinder-backup service is missing, as it is in many
+// clouds.
 func backupWriteError(ctx context.Context, what string, err error) error {
 	if errors.Is(err, cloud.ErrNoBackupService) {
 		return withRemedy(writeError(ctx, what, err), verdict.NoBackupService())
@@ -76,7 +79,8 @@ func backupWriteError(ctx context.Context, what string, err error) error {
 	return writeError(ctx, what, err)
 }
 
-// requestBackup starts the backup, or deletes its source before a final error.
+// requestBackup starts the backup. Before it returns a final error, it deletes the snapshot and temporary volume that
+// it has created.
 func (c *copyOperation) requestBackup(ctx context.Context) error {
 	source, err := c.p.existingVolume(ctx, c.volumeID)
 	if err != nil {
@@ -102,15 +106,16 @@ func (c *copyOperation) requestBackup(ctx context.Context) error {
 		return err
 	}
 	// The sidecar may not call again, and nothing else refers to the snapshot.
-	if kept := c.p.deleteBackupSource(ctx, c.unstartedBackup()); kept != nil {
-		return abortedBy(kept, "%s; its temporary source is not deleted yet", status.Convert(err).Message())
+	if deleteErr := c.p.deleteBackupSource(ctx, c.unstartedBackup()); deleteErr != nil {
+		return abortedBy(deleteErr, "%s; its temporary source is not deleted yet", status.Convert(err).Message())
 	}
 	return err
 }
 
-// unstartedBackup describes the requested backup while Cinder does not have it.
+// unstartedBackup returns a placeholder for the requested backup before it exists in Cinder. That is enough to find its
+// snapshot and temporary volume.
 func (c *copyOperation) unstartedBackup() volumeCopy {
-	return volumeCopy{backup: true, name: c.name, volumeID: c.volumeID, metadata: c.metadata}
+	return volumeCopy{isBackup: true, name: c.name, volumeID: c.volumeID, metadata: c.metadata}
 }
 
 // takeSourceSnapshot takes or finds the snapshot that has the data for the backup.
@@ -121,8 +126,9 @@ func (c *copyOperation) takeSourceSnapshot(ctx context.Context) (volumeCopy, err
 	return temporary.snapshot(ctx)
 }
 
-// startBackup sends the POST for a backup of the snapshot's data. A temporary volume is safe with every backup driver, but
-// needs quota, and some backends copy all data for it. One that an earlier call has created is used in any case.
+// startBackup asks Cinder to back up the snapshot's data, either directly or through a temporary volume. A temporary
+// volume is safe with every backup driver, but it needs quota, and some backends copy all data to create it. If an
+// earlier call has already created one, it is always used.
 func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) error {
 	source, err := c.p.existingVolume(ctx, c.volumeID)
 	if err != nil {
@@ -156,9 +162,10 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 		c.name, snapshot.sizeGiB, status.Convert(err).Message()), remedyOf(err))
 }
 
-// backUpSnapshot starts a backup of the snapshot itself. started is false, without an error, if the backup needs a
-// temporary volume. noVolume is nil, or why Cinder has not created that volume.
-func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume, snapshot volumeCopy, noVolume error) (started bool, err error) {
+// backUpSnapshot starts a backup directly from the snapshot. It returns false and no error if the backup needs a
+// temporary volume instead. volumeErr is the error with which the creation of that volume has failed, or nil if it was
+// not attempted.
+func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume, snapshot volumeCopy, volumeErr error) (started bool, err error) {
 	unlock, err := c.p.lockBackupsOf(ctx, source.ID)
 	if err != nil {
 		return false, err
@@ -170,7 +177,7 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 		return false, err
 	}
 	defer unlockZone()
-	inZone := c.p.filterZone(ctx, source, zone)
+	inZone := c.p.newZoneFilter(ctx, source, zone)
 	known, unscheduled, err := c.p.awaitScheduling(ctx, source, inZone)
 	if err != nil {
 		return false, err
@@ -178,33 +185,34 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 	driver, others := known.driverFor(source.ID, inZone), known.ofVolume(source.ID)
 	preferred := len(unscheduled) == 0 && c.prefersSnapshot(driver, known)
 	switch {
-	case driver == driverCeph && noVolume != nil:
-		c.watchRefusal(ctx, source, snapshot, false)
+	case driver == driverCeph && volumeErr != nil:
+		c.setRefusalCheck(ctx, source, snapshot, false)
 		return false, nil
-	case driver == driverCeph, noVolume == nil && !preferred:
+	case driver == driverCeph, volumeErr == nil && !preferred:
 		return false, nil
 	}
-	if unresolved := c.unresolved(ctx, unscheduled); len(unresolved) > 0 {
-		c.watchRefusal(ctx, source, snapshot, true)
-		return false, c.refuseDuringOutage(ctx, unresolved[0], noVolume)
+	if failures := c.unresolvedFailures(ctx, unscheduled); len(failures) > 0 {
+		c.setRefusalCheck(ctx, source, snapshot, true)
+		return false, c.refuseDuringOutage(ctx, failures[0], volumeErr)
 	}
 	if driver == driverUnknown { // one backup from a snapshot is safe on Ceph too
 		if source.Encrypted { // Ceph would cut off the end, see planRestore
 			return false, nil
 		}
-		if other := others.changing(); other != nil {
+		if other := others.firstInProgress(); other != nil {
 			return false, awaitOtherBackup(*other, "backup "+c.name+" starts")
 		}
 	}
 	return true, c.sendBackup(ctx, source, block.BackupRequest{
 		VolumeID: source.ID, SnapshotID: snapshot.id, Force: true,
-		AvailabilityZone: zone, // Cinder's default, but it records only a requested zone if the backup fails; see deletionShowsService
+		AvailabilityZone: zone, // Cinder's default, but it records only a requested zone if the backup fails; see deletionProvesServiceRuns
 		Incremental:      c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals, inZone),
 		Metadata:         map[string]string{metadataSnapshotSize: strconv.FormatInt(snapshot.sizeGiB, 10)},
 	})
 }
 
-// prefersSnapshot reports whether a backup that is not known to go to Ceph should do without a temporary volume.
+// prefersSnapshot reports whether to back up the snapshot directly rather than through a temporary volume. It does not
+// apply if the backup driver is known to be Ceph.
 func (c *copyOperation) prefersSnapshot(driver backupDriver, known backupList) bool {
 	switch {
 	case c.temporaryVolume:
@@ -216,7 +224,7 @@ func (c *copyOperation) prefersSnapshot(driver backupDriver, known backupList) b
 	}
 }
 
-// sendBackup adds what all backups have to the request, and sends it.
+// sendBackup adds the name, description and metadata to the request, and sends it.
 func (c *copyOperation) sendBackup(ctx context.Context, source block.Volume, request block.BackupRequest) error {
 	metadata := maps.Clone(c.metadata)
 	delete(metadata, block.MetadataSourceVolume) // a VolumeSnapshotClass cannot set it

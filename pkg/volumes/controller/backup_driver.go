@@ -11,7 +11,7 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// backupDriver is the family of Cinder's backup drivers that stores a backup. Cinder shows the driver only to
+// backupDriver is the family of Cinder's backup drivers that stores a backup. Cinder reports the driver only to
 // administrators, so it is derived from finished backups.
 type backupDriver int
 
@@ -29,8 +29,9 @@ const (
 // imageExists is part of the reason for which the Ceph driver fails a backup before it has written anything.
 const imageExists = "RBD image already exists"
 
-// driverOf returns the driver that a backup shows by itself. Only chunked drivers count objects, and they store none
-// for an incremental backup without changes. The Ceph driver always shows 0.
+// driverOf infers the driver from the fields of one backup. The Ceph driver always reports an object count of 0.
+// Chunked drivers report a higher one, except for an incremental backup without changes, whose driver is therefore
+// unknown.
 func driverOf(b block.Backup) backupDriver {
 	switch {
 	case strings.Contains(b.FailReason, imageExists):
@@ -44,10 +45,10 @@ func driverOf(b block.Backup) backupDriver {
 	}
 }
 
-// backupList has backups, oldest first.
+// backupList is a list of backups, sorted oldest first.
 type backupList []block.Backup
 
-// driver returns the driver of the newest backup that shows one.
+// driver returns the driver of the newest backup whose driver can be inferred.
 func (l backupList) driver() backupDriver {
 	for _, b := range slices.Backward(l) {
 		if driver := driverOf(b); driver != driverUnknown {
@@ -67,34 +68,38 @@ func (l backupList) fromSnapshots() backupList {
 	return lists.Filter(l, func(b block.Backup) bool { return b.SnapshotID != "" })
 }
 
-// changing returns a backup from a snapshot that is being created or deleted, or nil.
-func (l backupList) changing() *block.Backup {
+// firstInProgress returns the first backup from a snapshot that is being created or deleted, or nil.
+func (l backupList) firstInProgress() *block.Backup {
 	return lists.First(l.fromSnapshots(), func(b block.Backup) bool {
 		return b.Status == block.SnapshotCreating || b.Status == block.SnapshotDeleting
 	})
 }
 
-// driverOfMember returns the driver of one of a volume's backups. An incremental backup has that of its base.
-func (l backupList) driverOfMember(b block.Backup) backupDriver {
+// driverInChain returns the driver of b, given that l lists the backups of the same volume. An incremental backup has
+// the driver of its base.
+func (l backupList) driverInChain(b block.Backup) backupDriver {
 	if driver := driverOf(b); driver != driverUnknown || !b.Incremental || !b.IsComplete() {
 		return driver
 	}
 	return backupList(lists.Filter(l, func(other block.Backup) bool { return other.IsComplete() && !other.DataAt.After(b.DataAt) })).driver()
 }
 
-// defaultMaxIncrementals lets a retention of five backups fit into Cinder's default quota of ten. An expired backup
-// stays until all incremental backups that are based on it have expired too.
+// defaultMaxIncrementals is the default limit on the incremental backups that follow one full backup. With chains of five
+// backups, a retention of five still fits into Cinder's default quota of ten. An expired backup stays until all
+// incremental backups that are based on it have expired too.
 const defaultMaxIncrementals = 4
 
 // metadataSnapshotSize in the metadata of a backup from a snapshot is the size of the snapshot in GiB. Cinder gives the
 // backup the size of the volume, which may have been expanded in between.
 const metadataSnapshotSize = "underlay/snapshot-size"
 
-// continuesChain reports whether the backup of a snapshot may be an incremental one, given the backups of its volume.
-// Cinder bases it on the newest backup with earlier data. Depending on its release, it either refuses if that one is
-// not available, or skips it (cinder/backup/api.py, create). The backup then fails if its base is smaller
-// (cinder/backup/chunkeddriver.py, backup). Cinder ignores zones, so every backup that the chain may have must be in that
-// of the new one.
+// continuesChain reports whether the backup of a snapshot can be incremental, given that l lists the backups of its
+// volume.
+//
+// Cinder bases an incremental backup on the newest backup with earlier data. If that one is not available, Cinder
+// either refuses or skips it, depending on the release (cinder/backup/api.py, create). The new backup fails if its base
+// is smaller (cinder/backup/chunkeddriver.py, backup). Cinder ignores zones when it chooses the base, so every backup
+// that could be part of the chain must be in the zone of the new backup.
 func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, maxIncrementals int, inZone zoneFilter) bool {
 	if source.Status == block.StatusExtending { // it still shows the old size
 		return false
@@ -135,7 +140,8 @@ func dataSize(b block.Backup) int64 {
 	return b.SizeGiB
 }
 
-// backupsOf lists the backups that Cinder files under a volume, or for "" all of the project.
+// backupsOf lists the backups whose volume_id is volumeID, or all backups of the project if it is "". For a backup of a
+// temporary volume, volume_id is that of the temporary volume.
 func (p *project) backupsOf(ctx context.Context, volumeID string) (backupList, error) {
 	var all backupList
 	for marker := ""; ; {
@@ -150,13 +156,16 @@ func (p *project) backupsOf(ctx context.Context, volumeID string) (backupList, e
 	}
 }
 
-// zoneFilter reports whether a backup is known to be in the zone of the next one.
+// zoneFilter reports whether a backup is known to be in the zone in which the next backup will be created.
 type zoneFilter func(block.Backup) bool
 
-// filterZone returns the filter for a zone. From Ussuri to 2023.2, a backup that was requested without a zone shows none
-// (https://bugs.launchpad.net/cinder/+bug/1942154). It is in the zone of its volume, which the filter reads if Cinder has
-// several: another zone may have another driver, or no backup service.
-func (p *project) filterZone(ctx context.Context, source block.Volume, zone string) zoneFilter {
+// newZoneFilter returns the zoneFilter for a zone. Zones matter because each may have another backup driver, or no backup
+// service.
+//
+// From Ussuri to 2023.2, a backup that was requested without a zone reports none
+// (https://bugs.launchpad.net/cinder/+bug/1942154). Such a backup is in the zone of its volume, so the filter reads the
+// volume if Cinder has several zones.
+func (p *project) newZoneFilter(ctx context.Context, source block.Volume, zone string) zoneFilter {
 	byVolume := map[string]string{source.ID: source.AvailabilityZone}
 	return func(b block.Backup) bool {
 		if known := cmp.Or(b.AvailabilityZone, byVolume[b.SourceVolumeID()]); known != "" {
@@ -194,7 +203,7 @@ func (l backupList) snapshotTimedOut() bool {
 	return slices.ContainsFunc(l.fromSnapshots(), func(b block.Backup) bool { return strings.Contains(b.FailReason, "Timed out waiting for a reply") })
 }
 
-// ofVolume returns the backups that Cinder files under a volume.
+// ofVolume returns the backups whose volume_id is id.
 func (l backupList) ofVolume(id string) backupList {
 	return lists.Filter(l, func(b block.Backup) bool { return b.VolumeID == id })
 }
@@ -203,13 +212,10 @@ func (l backupList) ofVolume(id string) backupList {
 // are read for their zones.
 const newestBackups = 50
 
-// relevantBackups lists the backups of a volume, and enough of the project's others for driverFor.
+// relevantBackups lists the backups of a volume, and as many of the project's other backups as driverFor needs to infer
+// the driver.
 func (p *project) relevantBackups(ctx context.Context, source block.Volume, inZone zoneFilter) (backupList, error) {
-	inspector, can := p.Cloud.(backupInspector)
-	if !can {
-		return p.backupsOf(ctx, "")
-	}
-	newest, more, err := inspector.NewestBackups(ctx, newestBackups)
+	newest, more, err := p.NewestBackups(ctx, newestBackups)
 	if err != nil {
 		return nil, readError(ctx, "list backups", err)
 	}

@@ -11,7 +11,8 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// Each attempt at a backup takes a snapshot, and may copy the volume. The checks here refuse a backup before that.
+// Each attempt to create a backup takes a snapshot, and may copy the volume. The checks in this file reject a backup
+// that is known to fail before any of that work is done.
 
 func (c *copyOperation) backupKey() string { return "create backup " + c.name }
 
@@ -23,7 +24,8 @@ func (c *copyOperation) checkBackup(ctx context.Context, source block.Volume) er
 	return c.p.refusedRequests.check(ctx, c.backupKey())
 }
 
-// rememberRefusal records the final error of an attempt that has written to the cloud.
+// rememberRefusal records the final error of an attempt that has written to the cloud, so that the following attempts
+// are delayed.
 func (c *copyOperation) rememberRefusal(err error) {
 	pause := pauseAfterRefusal
 	switch fix := remedyOf(err).Text; {
@@ -37,8 +39,11 @@ func (c *copyOperation) rememberRefusal(err error) {
 
 // ensureBackupQuota is checkBackupQuota, but first makes room by deleting backups that were never scheduled.
 func (c *copyOperation) ensureBackupQuota(ctx context.Context, sizeGiB int64) error {
-	c.limitsBefore, _ = c.p.Limits(ctx)
-	refusal := c.fitsBackupQuota(c.limitsBefore, sizeGiB)
+	limits, err := c.p.Limits(ctx)
+	if c.limitsBefore = limits; err != nil {
+		return nil //nolint:nilerr // Cinder enforces the quota itself
+	}
+	refusal := c.fitsBackupQuota(limits, sizeGiB)
 	if refusal == nil {
 		return nil
 	}
@@ -57,47 +62,52 @@ func (c *copyOperation) ensureBackupQuota(ctx context.Context, sizeGiB int64) er
 	return refusal
 }
 
-// checkBackupQuota returns an error if Cinder would refuse the backup for its quota. Limits that cannot be read are left
-// to Cinder.
+// checkBackupQuota returns an error if the backup would exceed a quota. If the limits cannot be read, it returns nil.
 func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) error {
-	limits, _ := c.p.Limits(ctx)
+	limits, err := c.p.Limits(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // Cinder enforces the quota itself
+	}
 	return c.fitsBackupQuota(limits, sizeGiB)
 }
 
 func (c *copyOperation) fitsBackupQuota(limits block.Limits, sizeGiB int64) error {
 	for _, q := range []struct {
 		name                string
-		zero                bool
 		limit, used, needed int64
 	}{
-		{"backups", limits.ZeroBackups, limits.MaxBackups, limits.UsedBackups, 1},
-		{"backup-gigabytes", limits.ZeroBackupGigabytes, limits.MaxBackupGigabytes, limits.UsedBackupGigabytes, sizeGiB},
+		{"backups", limits.MaxBackups, limits.UsedBackups, 1},
+		{"backup-gigabytes", limits.MaxBackupGigabytes, limits.UsedBackupGigabytes, sizeGiB},
 	} {
-		if q.zero || q.limit > 0 && q.used+q.needed > q.limit {
+		if q.limit >= 0 && q.used+q.needed > q.limit {
 			return withRemedy(status.Errorf(codes.ResourceExhausted, "create backup %s: %v: the quota for %s is %d, %d are used, and the backup needs %d",
-				c.name, cloud.ErrQuota, q.name, q.limit, q.used, q.needed), verdict.QuotaTooLow(q.name))
+				c.name, cloud.ErrQuota, q.name, q.limit, q.used, q.needed), verdict.NamedQuotaExceeded(q.name))
 		}
 	}
 	return nil
 }
 
-// lacksRoom reports whether the project's limits rule out one more volume, and that many more GiB. They do not show the
-// quotas of volume types.
+// lacksRoom reports whether one more volume of sizeGiB would exceed the project's limits. The limits do not include the
+// quotas of individual volume types.
 func lacksRoom(l block.Limits, sizeGiB int64) bool {
 	return l.MaxVolumes > 0 && l.UsedVolumes >= l.MaxVolumes || l.MaxGigabytes > 0 && l.UsedGigabytes+sizeGiB > l.MaxGigabytes
 }
 
-// stillLacksRoom reports whether a temporary volume would be refused again. The next attempt takes a snapshot first, which
-// counts against the gigabytes unless the cloud has no_snapshot_gb_quota. If that decides, it is worth an attempt only with
-// more room than the last one had.
+// stillLacksRoom reports whether a temporary volume would exceed the quota again. before are the limits at the start of
+// the last attempt.
+//
+// An attempt also takes a snapshot, which counts against the gigabytes unless the cloud sets no_snapshot_gb_quota. If
+// there is room for the volume but not for both, another attempt is therefore made only if there is more room than
+// before.
 func stillLacksRoom(before, now block.Limits, sizeGiB int64) bool {
 	moreRoom := lacksRoom(before, sizeGiB) || now.MaxGigabytes-now.UsedGigabytes > before.MaxGigabytes-before.UsedGigabytes
 	return lacksRoom(now, sizeGiB) || lacksRoom(now, 2*sizeGiB) && !moreRoom
 }
 
-// watchRefusal sets refusalPersists for a backup that Cinder has given no temporary volume. outage is true if the backup
-// could otherwise do without one.
-func (c *copyOperation) watchRefusal(ctx context.Context, source block.Volume, snapshot volumeCopy, outage bool) {
+// setRefusalCheck sets c.refusalPersists after the temporary volume of a backup could not be created, so that later calls
+// can check cheaply whether a retry makes sense. outage is true if only an outage of the backup service prevents a
+// backup directly from the snapshot.
+func (c *copyOperation) setRefusalCheck(ctx context.Context, source block.Volume, snapshot volumeCopy, outage bool) {
 	limits, _ := c.p.Limits(ctx)
 	full := lacksRoom(limits, snapshot.sizeGiB)
 	if !full && !outage {

@@ -16,9 +16,9 @@ import (
 // Release 0.5.0, earlier releases and the driver in kubernetes/cloud-provider-openstack create every backup directly
 // from a snapshot. On Ceph, those of one volume share an RBD image (see driverCeph). The checks here protect its data.
 
-// imageUsers returns those of a volume's backups that may use the shared image.
+// imageUsers returns the backups that may use the shared image, given that l lists the backups of one volume.
 func (l backupList) imageUsers() backupList {
-	return lists.Filter(l.fromSnapshots(), func(b block.Backup) bool { return l.driverOfMember(b) != driverChunked })
+	return lists.Filter(l.fromSnapshots(), func(b block.Backup) bool { return l.driverInChain(b) != driverChunked })
 }
 
 // imageOwner returns the backup whose data the shared image holds, or nil. That is the newest one that succeeded,
@@ -38,12 +38,12 @@ func mayEraseImage(b block.Backup) bool {
 	return driverOf(b) != driverChunked && (b.SnapshotID != "" || !b.IsComplete())
 }
 
-// checkErasesNoOther returns an error if the deletion of a backup would erase the data of another one.
-func (p *project) checkErasesNoOther(ctx context.Context, c volumeCopy) error {
-	if !mayEraseImage(c.stored) {
+// checkErasesNoOtherBackup returns an error if the deletion of a backup would erase the data of another one.
+func (p *project) checkErasesNoOtherBackup(ctx context.Context, c volumeCopy) error {
+	if !mayEraseImage(c.cinderBackup) {
 		return nil
 	}
-	all, err := p.backupsOf(ctx, c.stored.VolumeID)
+	all, err := p.backupsOf(ctx, c.cinderBackup.VolumeID)
 	if err != nil {
 		return err
 	}
@@ -55,11 +55,12 @@ func (p *project) checkErasesNoOther(ctx context.Context, c volumeCopy) error {
 	if owner == nil || owner.ID == c.id {
 		return nil
 	}
-	// Cinder keeps the owner as long as a failed incremental backup refers to it, so one of the two has to go first.
+	// Cinder cannot delete the owner while a failed incremental backup refers to it. If the deletion of both was
+	// requested, this one must be allowed to go first.
 	if owner.Status == block.SnapshotAvailable && p.postponed.has(owner.ID) {
 		return nil
 	}
-	return p.postponed.add(c, retained(
+	return p.postponed.add(c, withDependentsRemedy(
 		status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because Cinder's Ceph backup driver would erase the data of backup %s with it", c.id, backupLabel(*owner)),
 		verdict.Remedy{Text: "take a new backup of the PVC, and then delete the VolumeSnapshot of backup " + owner.ID +
 			" or wait until it expires (`kubectl get volumesnapshotcontents -o yaml` shows the IDs); do not delete backup " + c.id + " in OpenStack before that"}))
@@ -70,26 +71,27 @@ func awaitOtherBackup(other block.Backup, operation string) error {
 	return withRemedy(aborted("backup %s of the same volume is still %s; %s after that", backupLabel(other), other.Status, operation), verdict.OfBackup(other))
 }
 
-// checkOwnData returns a risk if a restore of the backup, which is among those of its volume, may return the data of
-// another one; overwritten is true if it does. It returns an error while that is not known yet.
+// checkOwnData checks whether a later backup may have overwritten the data of b, given that l lists the backups of the
+// same volume. It returns a risk if that is possible, and sets overwritten if it is certain. It returns an error while
+// a later backup is being created or deleted, because the answer is not known yet.
 func (l backupList) checkOwnData(b block.Backup) (_ []restoreRisk, overwritten bool, _ error) {
-	if b.SnapshotID == "" || l.driverOfMember(b) != driverCeph {
+	if b.SnapshotID == "" || l.driverInChain(b) != driverCeph {
 		return nil, false, nil
 	}
 	const showIDs = " (`kubectl get volumesnapshotcontents -o yaml` shows the IDs)"
 	later := backupList(lists.Filter(l.imageUsers(), func(other block.Backup) bool { return other.CreatedAt.After(b.CreatedAt) }))
 	for _, other := range slices.Backward(later.inZone(b.AvailabilityZone)) {
-		if other.IsComplete() && l.driverOfMember(other) == driverCeph {
+		if other.IsComplete() && l.driverInChain(other) == driverCeph {
 			return []restoreRisk{{
 				"the backup has lost its data, because Cinder's Ceph backup driver overwrote it with the later backup " + backupLabel(other) + " of the same volume",
 				"restore the VolumeSnapshot of backup " + other.ID + " or a newer one" + showIDs, allowInexact,
 			}}, true, nil
 		}
 	}
-	if other := later.changing(); other != nil {
+	if other := later.firstInProgress(); other != nil {
 		return nil, false, awaitOtherBackup(*other, "backup "+b.ID+" is restored")
 	}
-	// It may have failed after it wrote to the image, or be in another zone with the same pool.
+	// A later backup may have written to the image before it failed, or may be in another zone that uses the same pool.
 	mayHaveWritten := func(other block.Backup) bool {
 		return !strings.Contains(other.FailReason, imageExists) && !other.NeverScheduled()
 	}

@@ -15,8 +15,9 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// The source of a backup is its snapshot and, where the backup driver may need it, a temporary volume that is created from
-// the snapshot. Both are found by the name of the backup, so a new process continues with them and deletes them.
+// The source of a backup consists of its snapshot and, if the backup driver may need it, a temporary volume that is
+// created from the snapshot. Both are found by the name of the backup, so a restarted driver can still use and delete
+// them.
 
 // temporaryVolumeName returns the name of the temporary volume for a backup.
 func temporaryVolumeName(backup string) string { return "backup-source-" + backup }
@@ -87,8 +88,8 @@ func (c *copyOperation) createTemporaryVolume(ctx context.Context, source block.
 // keysOfCinder are the keys that Cinder itself shows in the metadata of a volume.
 var keysOfCinder = []string{"attached_mode", "readonly", "src_backup_id"}
 
-// temporaryMetadata returns the metadata of a temporary volume: those of the source, which a restore copies to its
-// target, with the cluster of the backup.
+// temporaryMetadata returns the metadata for a temporary volume: the source volume's metadata, with the cluster name and
+// cluster ID of the backup. A restore copies this metadata to the restored volume.
 func temporaryMetadata(source, backup map[string]string) map[string]string {
 	metadata := map[string]string{}
 	maps.Copy(metadata, source)
@@ -104,8 +105,8 @@ func temporaryMetadata(source, backup map[string]string) map[string]string {
 	return metadata
 }
 
-// deleteFailedTemporaryVolume returns why Cinder could not create the volume. The error is final only after the volume
-// is gone.
+// deleteFailedTemporaryVolume deletes a temporary volume that Cinder failed to create, and returns the reason for the
+// failure. The error is final only after the volume is gone.
 func (c *copyOperation) deleteFailedTemporaryVolume(ctx context.Context, v block.Volume) error {
 	why := cmp.Or(c.p.failureReason(ctx, v.ID), "Cinder reports no reason")
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
@@ -119,19 +120,19 @@ func (c *copyOperation) deleteFailedTemporaryVolume(ctx context.Context, v block
 // the backup its source may stay in backing-up forever (cinder/scheduler/manager.py, create_backup).
 func (p *project) deleteFinishedSource(ctx context.Context, c volumeCopy) error {
 	switch {
-	case c.backup && c.stored.IsComplete():
+	case c.isBackup && c.cinderBackup.IsComplete():
 		return p.deleteBackupSource(ctx, c, block.SnapshotErrorDeleting)
-	case c.backup && c.status == block.SnapshotError:
+	case c.isBackup && c.status == block.SnapshotError:
 		return p.deleteBackupSource(ctx, c, block.SnapshotErrorDeleting, block.SnapshotBackingUp)
 	default:
 		return nil
 	}
 }
 
-// deleteBackupSource deletes the temporary volumes and then the snapshots of a backup, except those in the given
-// statuses, which volumes and snapshots spell alike. It does nothing for a snapshot.
+// deleteBackupSource deletes the temporary volumes and then the snapshots of a backup. It skips those that have one of
+// the statuses in except, which applies to volumes too. It does nothing if backup is a snapshot.
 func (p *project) deleteBackupSource(ctx context.Context, backup volumeCopy, except ...block.SnapshotStatus) error {
-	if !backup.backup {
+	if !backup.isBackup {
 		return nil
 	}
 	volumes, err := p.temporaryVolumes(ctx, backup)
@@ -159,9 +160,9 @@ func (p *project) deleteSourceSnapshots(ctx context.Context, backup volumeCopy, 
 			continue
 		}
 		if s.Status == block.SnapshotBackingUp && backup.status == block.SnapshotError {
-			never := verdict.OfSnapshot(s)
-			never.Patience = 0
-			return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s failed before it started, and Cinder left its snapshot %s in backing-up", backup.id, s.ID), never)
+			remedy := verdict.OfSnapshot(s)
+			remedy.GracePeriod = 0
+			return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s failed before it started, and Cinder left its snapshot %s in backing-up", backup.id, s.ID), remedy)
 		}
 		if err := p.deleteCopyAndWait(ctx, copyOfSnapshot(s)); err != nil {
 			return err
@@ -173,13 +174,14 @@ func (p *project) deleteSourceSnapshots(ctx context.Context, backup volumeCopy, 
 // isSourceOf reports whether a snapshot was taken only for the backup.
 func isSourceOf(s block.Snapshot, backup volumeCopy) bool {
 	// The driver in kubernetes/cloud-provider-openstack does not mark its snapshots.
-	temporary := s.Metadata[metadataTemporary] != "" || s.ID == backup.stored.SnapshotID
+	temporary := s.Metadata[metadataTemporary] != "" || s.ID == backup.cinderBackup.SnapshotID
 	sameOwner := s.Metadata[block.MetadataCluster] == backup.metadata[block.MetadataCluster]
 	return temporary && sameOwner && s.Name == backup.name && s.VolumeID == backup.volumeID
 }
 
-// deleteAbandonedSources deletes what the finished backups of a volume have left, and reports whether there was
-// anything. Nothing else does that if a VolumeSnapshot with deletionPolicy Retain was deleted before it was ready.
+// deleteAbandonedSources deletes the snapshots and temporary volumes that finished backups of a volume have left
+// behind, and reports whether there were any. They remain if a VolumeSnapshot with deletionPolicy Retain was deleted
+// before it was ready.
 func (p *project) deleteAbandonedSources(ctx context.Context, volumeID string) bool {
 	snapshots, _, _ := p.SnapshotPage(ctx, volumeID, "", 0)
 	deleted := false

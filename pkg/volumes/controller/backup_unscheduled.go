@@ -18,23 +18,25 @@ import (
 // Cinder fails a backup for which it finds no backup service, and cannot delete it without one either. Such a backup has
 // no data, so it must not block the deletion of its VolumeSnapshot and namespace.
 
-// deleteUnscheduled deletes what it can of a backup that was never scheduled, and records an event for the rest.
+// deleteUnscheduled tries to delete a backup that was never scheduled, and its source. If Cinder refuses to delete the
+// backup, it records an event and still succeeds.
 func (s *Service) deleteUnscheduled(ctx context.Context, p *project, c volumeCopy) error {
 	if err := p.deleteBackupSource(ctx, c, block.SnapshotBackingUp); err != nil {
 		return err
 	}
 	err := p.deleteWithSource(ctx, c)
-	if noService := remedyOf(err) == verdict.NoBackupService(); !noService && status.Code(err) != codes.FailedPrecondition {
+	if noService := remedyOf(err).Text == verdict.NoBackupService().Text; !noService && status.Code(err) != codes.FailedPrecondition {
 		return err
 	}
 	p.emptyBackups.Store(c.id, c.volumeID)
 	s.recordEvent(ctx, copySubject(c.name, c.metadata), eventSnapshotNotDeleted, c.id, "Backup "+c.id+" never started and has no data. Its VolumeSnapshot is deleted, "+
-		"but its record stays in Cinder and counts against the backup quota: "+status.Convert(err).Message()+". Fix: "+remedyOf(err).Text)
+		"but its record stays in Cinder and counts against the backup quota: "+status.Convert(err).Message()+". Fix: "+remedyOf(err).Advice(verdict.BlocksRequest))
 	return nil
 }
 
-// deleteEmptyBackups tries again to delete the backups that deleteUnscheduled has left in this process for a volume. An
-// incremental one keeps Cinder from deleting its base. It stops at the first failure.
+// deleteEmptyBackups tries again to delete the backups of a volume that deleteUnscheduled could not delete in this
+// process. This matters because even an empty incremental backup prevents the deletion of its base. It stops at the
+// first failure.
 func (p *project) deleteEmptyBackups(ctx context.Context, volumeID string) {
 	for id, volume := range p.emptyBackups.Range {
 		if volume != volumeID {
@@ -52,12 +54,14 @@ func (p *project) deleteEmptyBackups(ctx context.Context, volumeID string) {
 	}
 }
 
-// metadataDiscarded, followed by the name of a backup, is a key in the metadata of its volume. The value is the ID of the
-// backup, which was never scheduled and may have been deleted before its VolumeSnapshot. No other backup may get that
-// name: external-snapshotter keeps the first ID, and would show the VolumeSnapshot as ready with the ID of the deleted one.
+// metadataDiscarded, followed by the name of a backup, is a key in the metadata of the backup's volume. The value is
+// the ID of a backup that was never scheduled, and that the driver may have deleted (discarded) while its
+// VolumeSnapshot still exists. No other backup may get the same name: external-snapshotter keeps the first ID, and
+// would report the VolumeSnapshot as ready with the ID of the deleted backup.
 const metadataDiscarded = "underlay/failed-backup/"
 
-// discardInterval is the least time between attempts to discard a backup, and after one that found no backup service.
+// discardInterval is the minimum time between two attempts to discard the same backup. After an attempt that found no
+// backup service, it applies to all backups in the zone.
 const discardInterval = 2 * time.Minute
 
 // discardUnscheduled deletes a backup of this cluster that was never scheduled, whether or not its VolumeSnapshot exists.
@@ -67,16 +71,16 @@ func (c *copyOperation) discardUnscheduled(ctx context.Context, b block.Backup, 
 	if !b.NeverScheduled() || !sameCluster(b.Metadata, c.metadata) || c.p.discards.addedWithin(noService, discardInterval) {
 		return false
 	}
-	showsOutage := len(c.unresolved(ctx, backupList{b})) > 0
-	if showsOutage && !c.p.deletionShowsService(ctx, b, known) {
-		return false // only its record keeps the next backup from blocking another volume
+	showsOutage := len(c.unresolvedFailures(ctx, backupList{b})) > 0
+	if showsOutage && !c.p.deletionProvesServiceRuns(ctx, b, known) {
+		return false // while it exists, it keeps the next backup from clearing the status of another volume
 	}
 	if !c.p.discards.addUnlessWithin(b.ID, discardInterval) {
 		return false
 	}
 	err := c.p.discard(ctx, copyOfBackup(b))
 	if err != nil {
-		if remedyOf(err) == verdict.NoBackupService() {
+		if remedyOf(err).Text == verdict.NoBackupService().Text {
 			c.p.discards.add(noService)
 		}
 		klog.FromContext(ctx).V(2).Info("A backup that never started is not deleted yet", "backup", b.ID, "err", err)
@@ -89,10 +93,13 @@ func (c *copyOperation) discardUnscheduled(ctx context.Context, b block.Backup, 
 	return true
 }
 
-// deletionShowsService reports whether Cinder deletes a failed backup only while the backup service runs that the backup
-// needed. For a backup without a zone, a service in any zone does that (cinder/backup/api.py, _az_matched). With
-// backup_use_same_host, so does one on any host. That shows when the first backup after a deletion fails again.
-func (p *project) deletionShowsService(ctx context.Context, b block.Backup, known backupList) bool {
+// deletionProvesServiceRuns reports whether a successful deletion of the failed backup would prove that the backup service
+// it needed is running again.
+//
+// It would not for a backup without a zone, which a service in any zone can delete (cinder/backup/api.py, _az_matched).
+// Nor would it with backup_use_same_host, where a service on any host can. The driver detects that case when the first
+// backup after a deletion fails again.
+func (p *project) deletionProvesServiceRuns(ctx context.Context, b block.Backup, known backupList) bool {
 	if last, found := p.lastOutages.Load(b.AvailabilityZone); found && !known.inZone(b.AvailabilityZone).scheduledAfter(last.(time.Time)) {
 		return false
 	}
@@ -103,7 +110,8 @@ func (p *project) deletionShowsService(ctx context.Context, b block.Backup, know
 	return len(zones) == 1 && slices.ContainsFunc(slices.Concat(known.inZone(""), known.inZone(zones[0])), block.Backup.IsComplete)
 }
 
-// discard records the backup in the metadata of its volume, deletes what it can of its source, and sends the DELETE.
+// discard records the backup in the metadata of its volume, deletes its source as far as possible, and requests its
+// deletion.
 func (p *project) discard(ctx context.Context, backup volumeCopy) error {
 	v, err := p.volume(ctx, backup.volumeID)
 	if err != nil {

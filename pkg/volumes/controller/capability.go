@@ -31,7 +31,7 @@ func corruptionRisk(c *csi.VolumeCapability) string {
 	return ""
 }
 
-// checkCapabilities returns an error for capabilities that no Cinder volume has.
+// checkCapabilities returns an error if a capability is incomplete, or if no Cinder volume can support it.
 func checkCapabilities(all []*csi.VolumeCapability) error {
 	if len(all) == 0 {
 		return invalidArgument("the request has no volume capabilities")

@@ -6,11 +6,12 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// The interface of the controller service to the cloud. Every method makes one API call unless its
-// comment says otherwise. Errors have the classes of internal/cloud: a volume whose status does not
-// allow the write gives cloud.ErrBusy (Cinder responds with 400 or 409), an exceeded quota (413,
-// 403) cloud.ErrQuota, a lost response cloud.ErrAmbiguous. The caller may modify all returned
-// values.
+// This file has the interface of the controller service to the cloud. Every method makes one API call unless its
+// comment says otherwise, and the caller may modify all returned values.
+//
+// Errors wrap the error classes of internal/cloud. A write that the volume's status does not allow (400 or 409 from
+// Cinder) returns cloud.ErrBusy. An exceeded quota (413 or 403) returns cloud.ErrQuota, and a lost response returns
+// cloud.ErrAmbiguous.
 
 // Volumes reads and writes volumes.
 type Volumes interface {
@@ -18,9 +19,8 @@ type Volumes interface {
 	Volume(ctx context.Context, id string) (block.Volume, error)
 	// VolumesNamed lists the volumes with exactly this name. Cinder allows several.
 	VolumesNamed(ctx context.Context, name string) ([]block.Volume, error)
-	// VolumePage lists up to limit volumes after marker, oldest first. A limit of 0 is the cloud's
-	// own page size, a marker of "" the beginning. next is the marker of the next page, "" at the
-	// end.
+	// VolumePage lists up to limit volumes after marker, oldest first. A limit of 0 selects the cloud's default page
+	// size, and a marker of "" selects the first page. next is the marker for the next page, or "" after the last one.
 	VolumePage(ctx context.Context, marker string, limit int) (page []block.Volume, next string, err error)
 	CreateVolume(ctx context.Context, request block.VolumeRequest) (block.Volume, error)
 	DeleteVolume(ctx context.Context, id string) error
@@ -35,8 +35,8 @@ type VolumeChanger interface {
 	Retype(ctx context.Context, id, volumeType string, migrate bool) error
 	// SetMetadata sets these keys and keeps the others.
 	SetMetadata(ctx context.Context, id string, metadata map[string]string) error
-	// ResetError sets the status back to available. Most clouds reserve os-reset_status for
-	// administrators: cloud.ErrDenied.
+	// ResetError sets the status back to available. It returns cloud.ErrDenied in most clouds, which allow
+	// os-reset_status only to administrators.
 	ResetError(ctx context.Context, id string) error
 	// Type returns a volume type by name or ID.
 	Type(ctx context.Context, nameOrID string) (block.Type, error)
@@ -45,15 +45,15 @@ type VolumeChanger interface {
 // Attacher attaches volumes to servers through Nova.
 type Attacher interface {
 	Server(ctx context.Context, id string) (block.Server, error)
-	// Attach requests the attachment; the volume is in-use some seconds later. A server that takes
-	// no more disks gives cloud.ErrQuota, a volume that Nova lists at a server a block.MappedError.
+	// Attach requests the attachment, and the volume becomes in-use some seconds later. It returns cloud.ErrQuota if
+	// the server has its maximum number of disks, and a block.MappedError if Nova already lists the volume on a server.
 	Attach(ctx context.Context, serverID, volumeID string) error
 	// Detach requests the detachment and does not wait for it.
 	Detach(ctx context.Context, serverID, volumeID string) error
 	// ServerVolumes lists the volumes that Nova has attached to the server.
 	ServerVolumes(ctx context.Context, serverID string) ([]block.ServerVolume, error)
-	// Attachments lists all of Cinder's attachments of a volume, also those that the volume itself
-	// does not show: not complete yet, or failed (microversion 3.27).
+	// Attachments lists all of Cinder's attachments of a volume (microversion 3.27). Unlike block.Volume.Attachments,
+	// the list includes incomplete and failed ones.
 	Attachments(ctx context.Context, volumeID string) ([]block.Attachment, error)
 	// DeleteAttachment deletes an attachment in Cinder. A project may do that only if Nova no
 	// longer has the server or the attachment (cinder/volume/api.py, attachment_deletion_allowed).
@@ -78,25 +78,14 @@ type Backups interface {
 	BackupPage(ctx context.Context, volumeID, marker string, limit int) (page []block.Backup, next string, err error)
 	CreateBackup(ctx context.Context, request block.BackupRequest) (block.Backup, error)
 	DeleteBackup(ctx context.Context, id string) error
-}
-
-// backupRestorer is an optional part of Cloud. Without it, Cinder creates each restored volume itself.
-type backupRestorer interface {
-	// RestoreBackup overwrites an available volume with the data of a backup, and does not wait for that.
-	RestoreBackup(ctx context.Context, backupID, volumeID string) error
-}
-
-// restoreRules is an optional part of Cloud. Without it, only a refusal shows that restores are not allowed.
-type restoreRules interface {
-	// RulesAllowRestore is false if the access rules of the credentials are known to lack RestoreBackup. It makes no call.
-	RulesAllowRestore(ctx context.Context) bool
-}
-
-// backupInspector is an optional part of Cloud. Without it, all backups are listed, and Cinder's release is unknown.
-type backupInspector interface {
-	// NewestBackups lists the project's newest backups, oldest first. more is true if there may be older ones.
+	// NewestBackups lists up to limit of the project's newest backups, oldest first. more is true if there may be older ones.
 	NewestBackups(ctx context.Context, limit int) (backups []block.Backup, more bool, err error)
-	// BackupMicroversion returns the minor version of Cinder's API, after another call for backups.
+	// RestoreBackup starts to overwrite an available volume with the data of a backup, and does not wait for the result.
+	RestoreBackup(ctx context.Context, backupID, volumeID string) error
+	// RulesAllowRestore is false if the credential has access rules and none of them allows RestoreBackup. It makes no call.
+	RulesAllowRestore(ctx context.Context) bool
+	// BackupMicroversion returns the minor version of Cinder's API. The version is negotiated by the other methods of
+	// Backups, so one of them must have been called before.
 	BackupMicroversion(ctx context.Context) (int, error)
 }
 
@@ -127,6 +116,8 @@ type Project interface {
 	Messages(ctx context.Context, resourceID string) ([]block.Message, error)
 	// Zones lists the availability zones of Cinder. The result is cached.
 	Zones(ctx context.Context) ([]string, error)
+	// AllZones returns the availability zones of Cinder, of Nova and of the project's servers. The result is cached.
+	AllZones(ctx context.Context) (block.Zones, error)
 }
 
 // Cloud is one project of one cloud.

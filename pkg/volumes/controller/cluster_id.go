@@ -19,28 +19,28 @@ type Identity interface {
 const (
 	// clusterIDTimeout is how long a creation waits for the ID.
 	clusterIDTimeout = 5 * time.Second
-	// clusterIDRetry is how long creations do without the ID after it could not be read.
+	// clusterIDRetry is how long objects are created without the ID after an attempt to read it has failed.
 	clusterIDRetry = 10 * time.Second
 )
 
 // clusterID reads the ID of the cluster when it is first needed, and keeps it.
 type clusterID struct {
 	source Identity
-	// turn is held while the fields below are used. Unlike a mutex, a request can stop waiting for it.
-	turn   chan struct{}
+	// lock protects the fields below. It is a channel so that a request can stop waiting for it when its context ends.
+	lock   chan struct{}
 	id     string
 	failed time.Time
 }
 
 func newClusterID(source Identity) *clusterID {
-	return &clusterID{source: source, turn: make(chan struct{}, 1)}
+	return &clusterID{source: source, lock: make(chan struct{}, 1)}
 }
 
 // get returns the ID, or "" if it cannot be read. It logs the first failure.
 func (c *clusterID) get(ctx context.Context) string {
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case c.lock <- struct{}{}:
+		defer func() { <-c.lock }()
 	case <-ctx.Done():
 		return ""
 	}
@@ -72,8 +72,8 @@ func (c *clusterID) read(ctx context.Context) (string, error) {
 	return c.source.ClusterID(ctx)
 }
 
-// addClusterID gives the metadata of a new object the ID of this cluster, if that is known. A class cannot
-// set an ID, and one that names another cluster gets none.
+// addClusterID adds the ID of this cluster, if it is known, to the metadata of a new object. An ID from the parameters
+// of a class is removed. If the class sets the name of another cluster, the object gets no ID.
 func (s *Service) addClusterID(ctx context.Context, metadata map[string]string) {
 	delete(metadata, block.MetadataClusterID)
 	if metadata[block.MetadataCluster] != s.cluster {

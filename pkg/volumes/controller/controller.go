@@ -14,9 +14,10 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
 	"underlay/internal/cloud"
-	"underlay/internal/csimetrics"
 	"underlay/internal/keylock"
+	"underlay/internal/telemetry"
 	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/csimetrics"
 	"underlay/pkg/volumes/verdict"
 )
 
@@ -32,7 +33,7 @@ type Claims interface {
 	Annotations(ctx context.Context, claim Claim) (map[string]string, error)
 }
 
-// Options are the settings of a Service that it can work without.
+// Options are the optional settings of a Service.
 type Options struct {
 	// Topology is true if volumes are bound to availability zones (--with-topology).
 	Topology bool
@@ -42,7 +43,7 @@ type Options struct {
 	IgnoreVolumeZone bool
 	// Claims reads annotations of claims; nil without an API server.
 	Claims Claims
-	// IgnoreAffinity is true if the annotations that place a volume are not read (without --pvc-annotations).
+	// IgnoreAffinity is true if the affinity annotations of PVCs are ignored, as they are without --pvc-annotations.
 	IgnoreAffinity bool
 	// PersistentVolumes tell whether a volume was handed over to this cluster; nil without an API server.
 	PersistentVolumes PersistentVolumes
@@ -52,6 +53,8 @@ type Options struct {
 	Nodes Nodes
 	// StorageClasses tell whether a requested topology is that of the class; nil without an API server.
 	StorageClasses StorageClasses
+	// Pods tell whether a blocked detachment keeps a Pod from starting; nil without an API server.
+	Pods Pods
 }
 
 // Service implements csi.ControllerServer and csi.GroupControllerServer. It is safe for concurrent
@@ -67,10 +70,11 @@ type Service struct {
 	clusterID    *clusterID
 	events       EventRecorder
 	projects     map[string]*project
-	locks        keylock.Locks // by object, so that one RPC at a time works on it
-	blocked      blockedOperations
+	locks        keylock.Locks     // by object, so that one RPC at a time works on it
+	blocked      blockedOperations // how long each RPC has been failing with the same remedy
 	failures     csimetrics.Failures
-	// classesFailingSince is nil unless the last attempt to read a StorageClass has failed.
+	attachments  knownAttachments
+	// classesFailingSince is when reads of StorageClasses began to fail. It is nil after a successful read.
 	classesFailingSince atomic.Pointer[time.Time]
 }
 
@@ -94,46 +98,52 @@ type project struct {
 	startedRetypes     sync.Map // the requested types by volume ID, until their outcome is known
 	// reportedBackups has the IDs of backups that a response to CreateSnapshot contained.
 	reportedBackups sync.Map
-	// deletedSnapshots has the snapshots whose deletion was requested lately.
+	// deletedSnapshots has the IDs of snapshots whose deletion was requested recently. They cannot be the IDs of
+	// backups.
 	deletedSnapshots recentIDs
 	postponed        postponedDeletions
-	// backupLocks are held from a check until the write that depends on it: by volume ID to create or delete a backup,
-	// by zone to create one, and by backup ID to restore one.
+	// backupLocks are held from a check until the write that depends on it. The key is the volume ID for creating or
+	// deleting a backup, the zone for creating one, and the backup ID for restoring one.
 	backupLocks keylock.Locks
 	// restoreDenied is true if the credentials did not allow the last restore into an existing volume.
 	restoreDenied   atomic.Bool
 	refusedRequests refusedRequests
-	// discards has the backups that the driver has tried to discard, and the zones in which that found no backup service.
+	// discards has the IDs of unscheduled backups that the driver has tried to delete, and the zones in which that
+	// failed for lack of a backup service.
 	discards recentIDs
-	// lastOutages has, by zone, the creation time of the last backup whose deletion has ended a wait for the backup service.
+	// lastOutages has, for each zone, the creation time of the last unscheduled backup whose deletion was taken as
+	// proof that the backup service runs again.
 	lastOutages sync.Map
-	// awaitedBackups has the backups for which another one has waited; see backup_scheduling.go.
+	// awaitedBackups records when this process began to wait for each backup to be scheduled; see backup_scheduling.go.
 	awaitedBackups recentIDs
-	// failedRestores has the backups whose restore has failed lately.
+	// failedRestores has the backups whose restore has failed recently.
 	failedRestores recentIDs
-	// unreportedRestores has the reasons of failed restores by volume name, if the deletion of the volume outlasted the call.
+	// unreportedRestores has, by volume name, the reason for a failed restore that no final error has reported yet,
+	// because the call ended before the failed volume was deleted.
 	unreportedRestores sync.Map
 	// restartedRestores has the names of volumes that were deleted to restore their backups again.
 	restartedRestores recentIDs
-	// notReducible has the names of volumes that are restored at their requested size, and notExtendable those that Cinder
-	// could not extend beyond it; see restore_larger.go.
+	// notReducible has the names of volumes that must be restored at their requested size, rather than smaller and then
+	// extended. notExtendable has those that Cinder could not extend beyond the requested size. See restore_larger.go.
 	notReducible, notExtendable recentIDs
-	// These have what only a new volume shows of its type, by createRequest.key. With them, a refused request creates no
-	// second volume.
+	// These record, by createRequest.key, properties of a volume type that the driver can learn only by creating a
+	// volume. They let it reject the retry of a rejected request without creating another volume.
 	encryptingTypes, plainTypes, singleAttachTypes recentIDs
-	// unconfirmedGroups has the names of group snapshots that are valid only if their volumes are still detached.
+	// unconfirmedGroups has the names of group snapshots for which confirmWriteOrder has yet to check that the volumes
+	// were not attached in the meantime.
 	unconfirmedGroups recentIDs
 	// extended has the IDs of restored volumes whose extension this process has requested.
 	extended recentIDs
-	// emptyBackups has the volume IDs, by backup ID, of backups without data that have outlived their VolumeSnapshots.
+	// emptyBackups maps backup IDs to volume IDs, for unscheduled backups that still exist after their VolumeSnapshots
+	// were deleted.
 	emptyBackups sync.Map
 }
 
 // New returns a Service. It makes no API call.
 //
-// clouds are the projects by name. The key "cloud" in the secrets of a request selects one;
-// defaultCloud is used without it. cluster is written into the metadata of everything that is
-// created (--cluster). events is LogOnly without an API server.
+// clouds are the projects by name. A request selects one with the key "cloud" in its secrets, and otherwise uses
+// defaultCloud. cluster (--cluster) is written into the metadata of everything that the Service creates. Without an API
+// server, pass LogOnly as events.
 func New(clouds map[string]Cloud, defaultCloud, cluster string, events EventRecorder, o Options) (*Service, error) {
 	if clouds[defaultCloud] == nil {
 		return nil, fmt.Errorf("create controller service: the default cloud %q is not configured", defaultCloud)
@@ -141,6 +151,7 @@ func New(clouds map[string]Cloud, defaultCloud, cluster string, events EventReco
 	if events == nil {
 		return nil, errors.New("create controller service: there is no event recorder")
 	}
+	telemetry.RegisterWarnings(Events())
 	s := &Service{options: o, defaultCloud: defaultCloud, cluster: cluster, clusterID: newClusterID(o.Identity), events: events, projects: map[string]*project{}}
 	for name, c := range clouds {
 		s.projects[name] = newProject(c)
@@ -185,7 +196,7 @@ func (s *Service) project(secrets map[string]string) (*project, error) {
 	return p, nil
 }
 
-// begin starts every RPC that changes something. It selects the cloud, locks the object of the RPC,
+// begin is called at the start of every RPC that changes something. It selects the cloud, locks the object of the RPC,
 // and shortens the deadline to leave time for the response. The caller must call done.
 func (s *Service) begin(ctx context.Context, secrets map[string]string, what string) (_ context.Context, p *project, done func(), err error) {
 	if p, err = s.project(secrets); err != nil {
@@ -199,8 +210,8 @@ func (s *Service) begin(ctx context.Context, secrets map[string]string, what str
 	return ctx, p, func() { cancel(); unlock() }, nil
 }
 
-// lock locks the object of an RPC. For a second RPC on it the answer is Aborted at once: the
-// outcome of the first is not known yet, and the sidecar calls again.
+// lock locks the object of an RPC. If another RPC holds the lock, it returns Aborted immediately, because the outcome
+// of that RPC is not known yet. The sidecar then retries.
 func (s *Service) lock(object string) (unlock func(), err error) {
 	unlock, ok := s.locks.TryLock(object)
 	if !ok {
@@ -219,14 +230,15 @@ func (p *project) volume(ctx context.Context, id string) (block.Volume, error) {
 }
 
 // awaitVolume waits until settled is true for the volume. A volume that no longer exists is
-// returned with StatusGone. On a timeout, the error has the last known status and its way out.
+// returned with StatusGone. On a timeout, the error has the last known status and its remedy.
 func (p *project) awaitVolume(ctx context.Context, id string, settled func(block.Volume) bool) (block.Volume, error) {
 	v, err := p.volumes.await(ctx, id, settled)
-	return awaitedVolume(ctx, id, v, err)
+	return volumeWaitResult(ctx, id, v, err)
 }
 
-// awaitedVolume converts the result of a wait to that of awaitVolume.
-func awaitedVolume(ctx context.Context, id string, v block.Volume, err error) (block.Volume, error) {
+// volumeWaitResult converts the result of waiting for a volume. "Not found" becomes a volume with StatusGone. Any other
+// error becomes a gRPC error, which includes the volume's last status if that is known.
+func volumeWaitResult(ctx context.Context, id string, v block.Volume, err error) (block.Volume, error) {
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		return block.Volume{ID: id, Status: block.StatusGone}, nil
@@ -239,13 +251,13 @@ func awaitedVolume(ctx context.Context, id string, v block.Volume, err error) (b
 	}
 }
 
-// awaitVolumeFor is awaitVolume with a limit of its own. late reports that the limit has passed;
-// the volume is then as last seen.
-func (p *project) awaitVolumeFor(ctx context.Context, v block.Volume, long time.Duration, settled func(block.Volume) bool) (_ block.Volume, late bool, err error) {
-	first, cancel := context.WithTimeout(ctx, long)
+// awaitVolumeFor is like awaitVolume, but waits no longer than timeout. If that passes, it returns the volume as last
+// seen, sets timedOut, and returns no error.
+func (p *project) awaitVolumeFor(ctx context.Context, v block.Volume, timeout time.Duration, settled func(block.Volume) bool) (_ block.Volume, timedOut bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	now, err := p.awaitVolume(first, v.ID, settled)
-	if err == nil || first.Err() == nil || ctx.Err() != nil {
+	now, err := p.awaitVolume(limited, v.ID, settled)
+	if err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return now, false, err
 	}
 	if now.Status == "" {
@@ -254,8 +266,9 @@ func (p *project) awaitVolumeFor(ctx context.Context, v block.Volume, long time.
 	return now, true, nil
 }
 
-// sameCluster reports whether an object was created for the cluster of the request, by its
-// metadata. The IDs count only if both are known: an earlier call may have had none.
+// sameCluster reports whether the metadata of an existing object (actual) name the same cluster as those of a request
+// (desired). The cluster IDs are compared only if both have one, because an earlier call may not have been able to read
+// the ID.
 func sameCluster(actual, desired map[string]string) bool {
 	cluster, ok := actual[block.MetadataCluster]
 	actualID, desiredID := actual[block.MetadataClusterID], desired[block.MetadataClusterID]

@@ -24,12 +24,12 @@ type creation struct {
 	request *createRequest
 	// requested is true after this call has sent its POST, which it sends once.
 	requested bool
-	// restoreRequested is the same for the POST that restores a backup into the volume.
+	// restoreRequested is true after this call has sent the POST that restores a backup into the volume.
 	restoreRequested bool
 	// facts is nil until this call has read the backup to restore.
 	facts *restoreFacts
-	// preferredZone is a zone that was requested although any zone is acceptable. anyZone is true
-	// after that failed; Cinder then chooses.
+	// preferredZone is the zone that the driver requested from Cinder although any zone is acceptable. anyZone is true
+	// after that request has failed, and lets Cinder choose.
 	preferredZone string
 	anyZone       bool
 }
@@ -98,7 +98,7 @@ func (c *creation) warnOfSingleAttachment(ctx context.Context, v block.Volume, c
 	}
 }
 
-// run repeats until the volume is available or has failed.
+// run looks up the volume and takes the next step, until the volume is available or has failed.
 func (c *creation) run(ctx context.Context) (block.Volume, error) {
 	for {
 		v, duplicates, err := c.find(ctx)
@@ -137,8 +137,8 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 	}
 }
 
-// checkExisting returns an error unless the call can continue with the volume. It reads the backup of a restore that an
-// earlier call has begun.
+// checkExisting returns an error if an existing volume does not match the request. If an earlier call began to restore
+// a backup into the volume, it also reads c.facts.
 func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
 	if err := c.compare(ctx, v); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
 	if err != nil {
 		return err
 	}
-	if !backup.backup && backup.status != block.SnapshotGone {
+	if !backup.isBackup && backup.status != block.SnapshotGone {
 		return status.Errorf(codes.AlreadyExists, "volume %s (%s) exists, and was not created from snapshot %s", v.Name, v.ID, backup.id)
 	}
 	if v.Encrypted {
@@ -161,16 +161,17 @@ func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
 	return err
 }
 
-// keepRestoreState keeps what this process knows about a restore from expiring while the restore runs, which can take hours.
+// keepRestoreState renews the entries that this process has about a restore, which would otherwise expire. A restore
+// can take hours.
 func (c *creation) keepRestoreState() {
-	c.p.plainTypes.recall(c.request.key())
-	c.p.encryptingTypes.recall(c.request.key())
-	c.p.restartedRestores.recall(c.request.name)
-	c.p.notReducible.recall(c.request.name)
-	c.p.notExtendable.recall(c.request.name)
+	c.p.plainTypes.hasAndRenew(c.request.key())
+	c.p.encryptingTypes.hasAndRenew(c.request.key())
+	c.p.restartedRestores.hasAndRenew(c.request.name)
+	c.p.notReducible.hasAndRenew(c.request.name)
+	c.p.notExtendable.hasAndRenew(c.request.name)
 }
 
-// finish completes the metadata and deletes duplicates of a volume that is available.
+// finish completes the metadata of an available volume, and deletes its duplicates.
 func (c *creation) finish(ctx context.Context, v block.Volume, duplicates []block.Volume) error {
 	if err := c.completeMetadata(ctx, v); err != nil {
 		return err
@@ -229,7 +230,8 @@ func (c *creation) create(ctx context.Context) error {
 func (c *creation) wait(ctx context.Context, id string) error {
 	v, err := c.p.awaitVolume(ctx, id, creationSettled)
 	if err != nil && v.Status == block.StatusCreating {
-		// A copy may take longer than an empty volume, and Cinder does not always show the source yet.
+		// A volume with a source gets a longer grace period than an empty one, and Cinder does not always report the
+		// source yet.
 		v.SourceVolumeID, v.SourceSnapshotID = c.request.sourceVolumeID, c.request.sourceSnapshotID
 		return withRemedy(err, verdict.OfVolume(v))
 	}
@@ -275,8 +277,8 @@ func (c *creation) failed(code codes.Code, why string) error {
 	return withRemedy(status.Errorf(code, "Cinder could not create volume %s: %s", c.request.name, why), verdict.CinderFails())
 }
 
-// retryInAnyZone reports whether the volume should be requested again without a zone, and prepares
-// that.
+// retryInAnyZone reports whether the volume should be requested again without a zone. If so, it resets c for that
+// request.
 func (c *creation) retryInAnyZone() bool {
 	if c.preferredZone == "" || c.anyZone {
 		return false
@@ -285,16 +287,16 @@ func (c *creation) retryInAnyZone() bool {
 	return true
 }
 
-// canReschedule reports whether another node could succeed. After ResourceExhausted,
-// external-provisioner has a new node chosen without backoff (lib/controller,
-// ProvisioningReschedule). With a single zone, a regional one or that of the source, a claim that
-// cannot be served would therefore create a volume every few seconds.
+// canReschedule reports whether the volume could be created if the Pod were scheduled to another node. Only then may
+// the RPC return ResourceExhausted, after which external-provisioner has a new node selected without backoff
+// (lib/controller, ProvisioningReschedule). If the node does not determine the zone, a PVC that cannot be served would
+// create a volume every few seconds. That is the case with a single zone, a regional zone, or the zone of a source.
 func (c *creation) canReschedule(ctx context.Context, v block.Volume) bool {
 	if !c.s.usesCinderZones() || c.request.zone != "" || c.request.regional || v.SourceVolumeID+v.SourceSnapshotID != "" {
 		return false
 	}
-	there, err := c.p.Zones(ctx)
-	return err != nil || len(there) > 1
+	cinderZones, err := c.p.Zones(ctx)
+	return err != nil || len(cinderZones) > 1
 }
 
 // deleteAndWait deletes a volume that was never used, and waits until it is gone.
@@ -324,8 +326,9 @@ func (p *project) deleteAndWait(ctx context.Context, v block.Volume) error {
 	}
 }
 
-// deleteRefused deletes a volume that no response has named, and returns the refusal once it is gone.
-func (p *project) deleteRefused(ctx context.Context, v block.Volume, refusal error) error {
+// deleteUnsuitable deletes a volume that turned out to be unsuitable before it was returned. It returns refusal once the
+// volume is gone, and a retriable error until then.
+func (p *project) deleteUnsuitable(ctx context.Context, v block.Volume, refusal error) error {
 	if err := p.deleteAndWait(ctx, v); err != nil {
 		return abortedBy(err, "%s; volume %s is not deleted yet", status.Convert(refusal).Message(), v.ID)
 	}
@@ -337,7 +340,8 @@ func deletionSettled(v block.Volume) bool {
 	return verdict.Decide(verdict.DeleteVolume, verdict.Facts{Status: string(v.Status)}).Action != verdict.Wait
 }
 
-// volumeFacts returns the facts for questions in which it only matters whether the volume is attached, not where.
+// volumeFacts returns the input of verdict.Decide for operations, such as delete and expand, that depend on the
+// volume's status and on whether it is attached, but not on which server has it.
 func volumeFacts(v block.Volume) verdict.Facts {
 	f := verdict.Facts{Status: string(v.Status), Attachment: verdict.NotAttached}
 	if len(v.Attachments) > 0 {

@@ -38,7 +38,7 @@ type createRequest struct {
 	sparseRestore bool
 }
 
-// key is the same for the repetitions of a request, unless its class is recreated with another type.
+// key identifies the request across retries. It changes if the StorageClass is recreated with another volume type.
 func (c *createRequest) key() string { return c.name + "\n" + c.volumeType }
 
 // sizeRange is a range in GiB; a maxGiB of 0 is no limit.
@@ -96,11 +96,11 @@ func (s *Service) readCreateRequest(ctx context.Context, r *csi.CreateVolumeRequ
 	return o, o.readSource(r.GetVolumeContentSource())
 }
 
-// readClasses reads the parameters of the StorageClass, and over them those of the
-// VolumeAttributesClass.
+// readClasses reads the parameters of the StorageClass, and then those of the VolumeAttributesClass, which take
+// precedence.
 func (s *Service) readClasses(ctx context.Context, r *csi.CreateVolumeRequest, o *createRequest) error {
 	unknown, err := storageClass.read(r.GetParameters(), o)
-	if err := cmp.Or(s.checkUnknown(ctx, claimSubject(o.metadata), unknown, o.mayLack), err); err != nil {
+	if err := cmp.Or(s.checkUnknown(ctx, claimSubject(o.metadata), unknown, o.isEssential), err); err != nil {
 		return err
 	}
 	attributes := modifyRequest{metadata: map[string]string{}}
@@ -116,8 +116,8 @@ func (s *Service) readClasses(ctx context.Context, r *csi.CreateVolumeRequest, o
 	return nil
 }
 
-// appendMetadata adds the JSON object of appendVolumeMetadata. Existing keys win, except the
-// cluster: as with cinder-csi-plugin, a class may set another one.
+// appendMetadata adds the JSON object in the parameter appendVolumeMetadata to metadata. It does not overwrite existing
+// keys, except the cluster's name: as with cinder-csi-plugin, a class may set another one.
 func appendMetadata(metadata map[string]string, object string) error {
 	var extra map[string]string
 	if err := json.Unmarshal([]byte(object), &extra); err != nil {

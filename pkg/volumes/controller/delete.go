@@ -31,9 +31,9 @@ func (s *Service) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) 
 	if err != nil {
 		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
 	}
-	if gone, err := s.handedOver(ctx, v); err != nil {
+	if moved, err := s.handedOver(ctx, v); err != nil {
 		return nil, err
-	} else if gone {
+	} else if moved {
 		s.recordEvent(ctx, volumeSubject(v), eventHandedOver, v.ID, "Volume "+v.ID+" was handed over to another cluster, and is not deleted")
 		return &csi.DeleteVolumeResponse{}, nil
 	}
@@ -55,7 +55,8 @@ type deletion struct {
 	slowDetach bool
 	// orphans are attachments in Cinder that Nova does not know.
 	orphans []block.Attachment
-	// holder is the server that has the volume or that it is reserved for, if Nova was asked.
+	// holder is the server to which the volume is attached or for which it is reserved. It is the zero value unless it
+	// was read from Nova.
 	holder block.Server
 }
 
@@ -86,8 +87,8 @@ func (d *deletion) run(ctx context.Context, v block.Volume) error {
 	}
 }
 
-// wait waits until the volume no longer changes. A slow detachment ends the wait once, so that
-// decide asks Nova about the server.
+// wait waits until the volume's status has settled. If a detachment is slow, it returns early once, so that decide can
+// read the server from Nova.
 func (d *deletion) wait(ctx context.Context, v block.Volume) (block.Volume, error) {
 	if v.Status != block.StatusDetaching || d.slowDetach {
 		return d.p.awaitVolume(ctx, v.ID, deletionSettled)
@@ -97,8 +98,8 @@ func (d *deletion) wait(ctx context.Context, v block.Volume) (block.Volume, erro
 	return v, err
 }
 
-// decide looks up what to do. It asks Nova about the servers only if their attachments prevent the
-// operation or a detachment does not end.
+// decide returns the verdict for the volume. It reads servers from Nova only if their attachments prevent the deletion,
+// or if a detachment does not finish.
 func (d *deletion) decide(ctx context.Context, v block.Volume) (verdict.Verdict, error) {
 	facts := volumeFacts(v)
 	rule := verdict.Decide(verdict.DeleteVolume, facts)
@@ -109,7 +110,7 @@ func (d *deletion) decide(ctx context.Context, v block.Volume) (verdict.Verdict,
 	var err error
 	if d.orphans = v.Attachments; len(d.orphans) > 0 {
 		d.holder, err = d.p.holder(ctx, d.orphans)
-		facts.Holder = verdict.Classify(d.holder)
+		facts.Holder = verdict.ServerStateOf(d.holder)
 		return verdict.Decide(verdict.DeleteVolume, facts), err
 	}
 	all, err := d.p.Attachments(ctx, v.ID)
@@ -117,8 +118,8 @@ func (d *deletion) decide(ctx context.Context, v block.Volume) (verdict.Verdict,
 		return rule, readError(ctx, "list the attachments of volume "+v.ID, err)
 	}
 	d.orphans, d.holder, err = d.p.findOrphans(ctx, v.ID, all)
-	if facts.Holder = verdict.Classify(d.holder); d.holder.ID == "" && len(d.orphans) > 0 {
-		facts.Attachment, facts.Holder = verdict.Stale, verdict.Gone
+	if facts.Holder = verdict.ServerStateOf(d.holder); d.holder.ID == "" && len(d.orphans) > 0 {
+		facts.Attachment, facts.Holder = verdict.OnlyInCinder, verdict.ServerGone
 	}
 	return verdict.Decide(verdict.DeleteVolume, facts), err
 }
@@ -129,7 +130,7 @@ var attachedStatuses = []block.Status{block.StatusReserved, block.StatusAttachin
 // delete removes the volume from its group and sends the DELETE.
 func (d *deletion) delete(ctx context.Context, v block.Volume) error {
 	if d.requested {
-		return cmp.Or(d.p.keptForVolumes(ctx, "volume", v.ID), notDeleted(v))
+		return cmp.Or(d.p.dependentVolumesError(ctx, "volume", v.ID), notDeleted(v))
 	}
 	if err := d.s.leaveGroup(ctx, d.p, v); err != nil {
 		return err
@@ -149,7 +150,7 @@ func (d *deletion) delete(ctx context.Context, v block.Volume) error {
 	}
 }
 
-// explainBusy returns why Cinder refuses to delete a volume that looks free. Most often it has
+// explainBusy returns why Cinder refuses to delete a volume although its status allows that. Most often the volume has
 // snapshots, which Cinder's error does not name.
 func (d *deletion) explainBusy(ctx context.Context, v block.Volume, cause error) error {
 	// A repeated DELETE is refused if the first one, whose response was lost, is in progress.
@@ -160,10 +161,10 @@ func (d *deletion) explainBusy(ctx context.Context, v block.Volume, cause error)
 		return aborted("a finished backup had left a snapshot of volume %s, which is now deleted; the next attempt deletes the volume", v.ID)
 	}
 	refusal := withRemedy(writeError(ctx, "delete volume "+v.ID, cause), verdict.CinderRefuses(v.ID))
-	return cmp.Or(d.p.keptForSnapshots(ctx, v.ID), refusal)
+	return cmp.Or(d.p.dependentSnapshotsError(ctx, v.ID), refusal)
 }
 
-// notDeleted returns the status for a volume that has come back from its deletion.
+// notDeleted returns the error for a volume that has gone back to another status after Cinder accepted its deletion.
 func notDeleted(v block.Volume) error {
 	return withRemedy(aborted("Cinder did not delete volume %s: its status is %s again", v.ID, v.Status), verdict.NotDeleted("volume", v.ID))
 }

@@ -14,14 +14,14 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// Cinder does not say what keeps an object from being deleted. The functions here find it after a
-// deletion has failed. They return nil if they find nothing or cannot look.
+// Cinder does not say which objects prevent a deletion. The functions in this file look for them after a deletion has
+// failed. They return nil if they find none, or if they cannot list them.
 
 // maxDependents is how many objects an error names.
 const maxDependents = 3
 
-// enumerate returns the labels of the first objects, and how many more there are.
-func enumerate[T any](all []T, label func(T) string) string {
+// joinLabels joins the labels of the first maxDependents objects, followed by the number of the remaining ones.
+func joinLabels[T any](all []T, label func(T) string) string {
 	return strings.Join(lists.Abridged(lists.Map(all, label), maxDependents), ", ")
 }
 
@@ -29,11 +29,11 @@ func snapshotLabel(s block.Snapshot) string { return fmt.Sprintf("%.60q (%s)", s
 
 func backupLabel(b block.Backup) string { return fmt.Sprintf("%.60q (%s)", b.Name, b.ID) }
 
-// keptForVolumes returns the error for a volume or snapshot that is available again after its
-// deletion, if volumes were created from it. That is how Cinder reports a backend whose clones
-// depend on their source (cinder/volume/manager.py, VolumeIsBusy and SnapshotIsBusy). Cinder has no
-// filter for the source of a volume, so all are read.
-func (p *project) keptForVolumes(ctx context.Context, kind, id string) error {
+// dependentVolumesError returns an error that names the volumes that were created from a volume or snapshot. On some backends
+// they prevent the deletion of their source, which Cinder then makes available again without an error
+// (cinder/volume/manager.py, VolumeIsBusy and SnapshotIsBusy). Cinder has no filter for the source of a volume, so all
+// volumes are listed.
+func (p *project) dependentVolumesError(ctx context.Context, kind, id string) error {
 	var clones []block.Volume
 	for marker := ""; ; {
 		page, next, err := p.VolumePage(ctx, marker, 0)
@@ -45,28 +45,28 @@ func (p *project) keptForVolumes(ctx context.Context, kind, id string) error {
 	if len(clones) == 0 {
 		return nil
 	}
-	labels := enumerate(clones, func(v block.Volume) string {
+	labels := joinLabels(clones, func(v block.Volume) string {
 		if claim := claimSubject(v.Metadata); len(claim.Objects) > 0 {
 			return fmt.Sprintf("%s (%s)", v.ID, claim)
 		}
 		return fmt.Sprintf("%s (%.60q)", v.ID, v.Name)
 	})
-	return retained(status.Errorf(codes.FailedPrecondition, "the storage backend cannot delete %s %s, because these volumes were created from it: %s", kind, id, labels),
+	return withDependentsRemedy(status.Errorf(codes.FailedPrecondition, "the storage backend cannot delete %s %s, because these volumes were created from it: %s", kind, id, labels),
 		verdict.DeleteVolumesFirst(clones[0].ID))
 }
 
-// keptForSnapshots returns the error for a volume that has snapshots.
-func (p *project) keptForSnapshots(ctx context.Context, volumeID string) error {
+// dependentSnapshotsError returns the error for a volume that has snapshots.
+func (p *project) dependentSnapshotsError(ctx context.Context, volumeID string) error {
 	snapshots, _, _ := p.SnapshotPage(ctx, volumeID, "", 0)
 	snapshots = slices.DeleteFunc(snapshots, func(s block.Snapshot) bool { return s.VolumeID != volumeID })
 	if len(snapshots) == 0 {
 		return nil
 	}
-	return retained(status.Errorf(codes.FailedPrecondition, "volume %s has %d snapshots, and is deleted after they are gone: %s", volumeID, len(snapshots), enumerate(snapshots, snapshotLabel)),
+	return withDependentsRemedy(status.Errorf(codes.FailedPrecondition, "volume %s has %d snapshots, and is deleted after they are gone: %s", volumeID, len(snapshots), joinLabels(snapshots, snapshotLabel)),
 		deleteSnapshotFirst(snapshots[0]))
 }
 
-// deleteSnapshotFirst returns the way out for a volume that a snapshot blocks.
+// deleteSnapshotFirst returns the remedy for a volume that a snapshot blocks.
 func deleteSnapshotFirst(s block.Snapshot) verdict.Remedy {
 	switch {
 	case s.GroupSnapshotID != "":
@@ -78,10 +78,11 @@ func deleteSnapshotFirst(s block.Snapshot) verdict.Remedy {
 	}
 }
 
-// keptForBackups returns the error for a backup that incremental ones are based on: those that
-// follow it up to the next full one that succeeded (cinder/backup/api.py, create). Cinder does not show the parent.
-func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause error) error {
-	all, _ := p.backupsOf(ctx, base.stored.VolumeID)
+// dependentBackupsError returns an error that names the incremental backups that are based on a backup. Cinder does not report
+// the parent of a backup, so these are taken to be all later ones up to the next successful full backup
+// (cinder/backup/api.py, create).
+func (p *project) dependentBackupsError(ctx context.Context, base volumeCopy, cause error) error {
+	all, _ := p.backupsOf(ctx, base.cinderBackup.VolumeID)
 	slices.SortStableFunc(all, func(a, b block.Backup) int { return a.DataAt.Compare(b.DataAt) })
 	at := slices.IndexFunc(all, func(b block.Backup) bool { return b.ID == base.id })
 	later := all[at+1:]
@@ -93,7 +94,7 @@ func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause err
 		return nil
 	}
 	slices.Reverse(later)
-	labels := enumerate(later, backupLabel)
+	labels := joinLabels(later, backupLabel)
 	remedy := verdict.DeleteCopiesFirst("backup", later[0].ID)
-	return retained(status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
+	return withDependentsRemedy(status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
 }

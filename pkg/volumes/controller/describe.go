@@ -6,6 +6,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
 )
 
@@ -54,7 +55,7 @@ func (s *Service) topology(zone string) []*csi.Topology {
 		segments = map[string]string{}
 	}
 	if s.usesCinderZones() && zone != "" {
-		segments[block.TopologyZone] = block.ZoneLabel(zone)
+		segments[block.TopologyZone] = cloud.VolumeZoneValue(zone)
 	}
 	if !s.options.Topology || len(segments) == 0 {
 		return nil

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// minQueued is the number of detachments from one server from which they share their polls.
+	// minQueued is how many concurrent detachments from one server it takes for them to share a poll of that server.
 	minQueued = 3
-	// queuedRecheck is how often a queued volume is read all the same: only Cinder shows that Nova gave up.
+	// queuedRecheck is how often a volume is still read from Cinder during a shared poll. Only its status in Cinder
+	// reveals that Nova has abandoned the detachment.
 	queuedRecheck = 20 * time.Second
 )
 
@@ -62,7 +63,7 @@ type detachWait struct {
 	began time.Time
 	// queued is true once the server is polled instead of the volume, and dequeued once that has ended.
 	queued, dequeued bool
-	// listed is how many volumes Nova listed last.
+	// listed is the number of volumes that Nova listed for the server in the last poll.
 	listed int
 	// advanced is true if Nova has finished any detachment from the server, and removed if it has finished this one.
 	advanced, removed bool
@@ -73,8 +74,9 @@ func (w *detachWait) await(ctx context.Context, v block.Volume) (block.Volume, e
 	if !w.queued {
 		var err error
 		v, err = w.awaitVolume(ctx, v, func(v block.Volume) bool {
-			// In a small project, one list of Cinder already serves all waits.
-			return w.settled(v) || w.p.volumes.unlisted.Load() && w.p.detachQueues.isLong(w.server)
+			// The server is polled only if volumes are read one by one. In a small project, one list of volumes already
+			// serves all waiting RPCs.
+			return w.settled(v) || w.p.volumes.readsOneByOne.Load() && w.p.detachQueues.isLong(w.server)
 		})
 		if err != nil || w.settled(v) {
 			return v, err
@@ -82,8 +84,8 @@ func (w *detachWait) await(ctx context.Context, v block.Volume) (block.Volume, e
 		w.queued = true
 	}
 	for !w.dequeued {
-		if w.awaitTurn(ctx, v.ID); ctx.Err() != nil {
-			return awaitedVolume(ctx, v.ID, v, context.Cause(ctx))
+		if w.awaitRemoval(ctx, v.ID); ctx.Err() != nil {
+			return volumeWaitResult(ctx, v.ID, v, context.Cause(ctx))
 		}
 		if now, err := w.p.volume(ctx, v.ID); err == nil && w.settled(now) {
 			return now, nil
@@ -94,14 +96,14 @@ func (w *detachWait) await(ctx context.Context, v block.Volume) (block.Volume, e
 
 func (w *detachWait) awaitVolume(ctx context.Context, v block.Volume, until func(block.Volume) bool) (block.Volume, error) {
 	now, err := w.p.volumes.AwaitSince(ctx, v.ID, "", w.began, until)
-	if now, err = awaitedVolume(ctx, v.ID, now, err); now.Status == "" {
+	if now, err = volumeWaitResult(ctx, v.ID, now, err); now.Status == "" {
 		now = v
 	}
 	return now, err
 }
 
-// awaitTurn waits until Nova no longer lists the volume, for queuedRecheck at most.
-func (w *detachWait) awaitTurn(ctx context.Context, volumeID string) {
+// awaitRemoval waits until Nova no longer lists the volume on the server, but no longer than queuedRecheck.
+func (w *detachWait) awaitRemoval(ctx context.Context, volumeID string) {
 	ctx, cancel := context.WithTimeout(ctx, queuedRecheck)
 	defer cancel()
 	isOurs := func(a block.ServerVolume) bool { return a.VolumeID == volumeID }

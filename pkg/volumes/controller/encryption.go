@@ -9,32 +9,32 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// A PVC requests encryption with the parameter requireEncryption, or with a volume type that encrypts. Only administrators
-// may read whether a type does (cinder/policies/volume_type.py), so the driver judges by the volumes, which show it to
-// everybody.
+// A PVC requests encryption with the parameter requireEncryption, or with a volume type that encrypts. Only
+// administrators may read whether a type encrypts (cinder/policies/volume_type.py), so the driver relies on the field
+// "encrypted" of volumes, which everybody can read.
 
-// metadataEncryption is encryptionRequired on a volume whose class has the parameter, or that was retyped. The user sets it
-// to "" to confirm one retype of an encrypted volume.
+// metadataEncryption is a key in the metadata of a volume. Its value is encryptionRequired if the StorageClass requires
+// encryption, or after a confirmed retype. The user sets it to "" to allow one retype of an encrypted volume.
 const (
 	metadataEncryption = "cinder.csi.openstack.org/encryption"
 	encryptionRequired = "required"
 )
 
-// compareEncryption returns an error for a volume that must be encrypted and is not. It deletes one that no response has
-// named.
+// compareEncryption returns an error if an existing volume must be encrypted and is not. If the volume was never
+// returned, it is deleted.
 func (c *creation) compareEncryption(ctx context.Context, v block.Volume, differs func(string, any, any) error) error {
 	if c.request.encryptedBy == "" || v.Encrypted {
 		return nil
 	}
-	unnamed := v.Metadata[metadataEncryption] == encryptionRequired
+	neverReturned := v.Metadata[metadataEncryption] == encryptionRequired
 	if c.s.isRestored(c.request, v) {
-		unnamed = !isMarkedReturned(v) && v.Description != pluginDescription
+		neverReturned = !isMarkedReturned(v) && v.Description != pluginDescription
 	}
-	if !unnamed || len(v.Attachments) > 0 {
+	if !neverReturned || len(v.Attachments) > 0 {
 		return differs("encryption", "none", "an encrypted volume")
 	}
 	c.p.plainTypes.add(c.request.key())
-	return c.p.deleteRefused(ctx, v, c.notEncrypted())
+	return c.p.deleteUnsuitable(ctx, v, c.notEncrypted())
 }
 
 func (c *creation) notEncrypted() error {
@@ -50,7 +50,7 @@ func (c *creation) notEncrypted() error {
 
 // checkCopyEncrypted returns an error if the volume must be encrypted, and the volume of its snapshot or backup is not.
 func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) error {
-	if c.request.encryptedBy == "" || source.stored.HasKey {
+	if c.request.encryptedBy == "" || source.cinderBackup.HasKey {
 		return nil
 	}
 	switch v, err := c.p.volume(ctx, source.volumeID); {
@@ -79,22 +79,24 @@ func (c *creation) rememberEncryption(v block.Volume) {
 
 // requestsEncryption reports whether the StorageClass of a restore requires encryption, or its type is known to encrypt.
 func (c *creation) requestsEncryption() bool {
-	return c.request.encryptedBy != "" || c.p.encryptingTypes.recall(c.request.key())
+	return c.request.encryptedBy != "" || c.p.encryptingTypes.hasAndRenew(c.request.key())
 }
 
-// hasLostEncryption reports whether a restored volume is known to have had its key dropped.
+// hasLostEncryption reports whether a restored volume should be encrypted but is not, because Cinder dropped its key
+// during the restore.
 func (c *creation) hasLostEncryption(v block.Volume) bool {
 	return !v.Encrypted && c.requestsEncryption()
 }
 
-// mayHaveLostEncryption reports whether a plain volume was restored in one step, and this process has not seen whether it
-// was encrypted before. Two steps need no such check, because the second one starts only for an acceptable volume.
+// mayHaveLostEncryption reports whether an unencrypted volume that was restored in one step may have been encrypted
+// before the restore, without this process having seen it. A restore in two steps needs no such check, because the
+// driver examines the empty volume before the second step.
 func (c *creation) mayHaveLostEncryption(ctx context.Context, v block.Volume) (bool, error) {
 	if v.Encrypted || c.hasTwoSteps(v) || isMarkedReturned(v) {
 		return false, nil
 	}
-	typeKnown := c.requestsEncryption() || c.p.plainTypes.recall(c.request.key())
-	if typeKnown || !c.facts.backup.backup {
+	typeKnown := c.requestsEncryption() || c.p.plainTypes.hasAndRenew(c.request.key())
+	if typeKnown || !c.facts.backup.isBackup {
 		return false, nil
 	}
 	original, err := c.p.volume(ctx, c.facts.backup.volumeID)
@@ -118,8 +120,8 @@ func checkStaysEncrypted(v block.Volume, desired modifyRequest) error {
 	if !desired.migrate || !v.Encrypted || isRetypeConfirmed(v) {
 		return nil
 	}
-	return status.Errorf(codes.FailedPrecondition, "volume %s must stay encrypted, and Cinder does not show whether type %q is; if it is, allow the migration with: %s",
-		v.ID, desired.volumeType, clearMetadata(v, metadataEncryption))
+	return status.Errorf(codes.FailedPrecondition, "volume %s must stay encrypted, and Cinder does not show whether type %q is; if it is, "+
+		"confirm the migration as docs/how-to/use-volumes.md#change-the-volume-type-or-metadata describes", v.ID, desired.volumeType)
 }
 
 func isRetypeConfirmed(v block.Volume) bool {
@@ -127,7 +129,8 @@ func isRetypeConfirmed(v block.Volume) bool {
 	return set && value == ""
 }
 
-// endRetypeConfirmation makes the next retype of a volume need its own confirmation. v is the volume before the retype.
+// endRetypeConfirmation resets metadataEncryption after a retype, so that the user has to confirm the next retype
+// again. v is the volume as it was before the retype.
 func (p *project) endRetypeConfirmation(ctx context.Context, v block.Volume, desired modifyRequest) error {
 	if !desired.migrate || !isRetypeConfirmed(v) {
 		return nil

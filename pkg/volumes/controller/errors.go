@@ -29,7 +29,7 @@ func withResponseMargin(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithDeadline(ctx, deadline.Add(-margin))
 }
 
-// readError returns the status of a failed read. It is never final: the state of the cloud is
+// readError returns the gRPC error for a failed read. It is always retriable, because the state of the cloud is
 // unknown.
 func readError(ctx context.Context, what string, err error) error {
 	if code, ended := contextCode(ctx, err); ended {
@@ -38,7 +38,7 @@ func readError(ctx context.Context, what string, err error) error {
 	return status.Errorf(codes.Unavailable, "%s: %v", what, err)
 }
 
-// writeError returns the status of a write that the cloud refused or whose outcome is unknown.
+// writeError returns the gRPC error for a write that the cloud refused or whose outcome is unknown.
 func writeError(ctx context.Context, what string, err error) error {
 	if code, ended := contextCode(ctx, err); ended {
 		return status.Errorf(code, "%s: %v", what, err)
@@ -56,15 +56,16 @@ func writeError(ctx context.Context, what string, err error) error {
 	}
 }
 
-// quotaRemedy returns the way out of a write that a quota has refused.
+// quotaRemedy returns the remedy for a write that a quota has refused.
 func quotaRemedy(err error) verdict.Remedy {
 	if exceeded, ok := errors.AsType[*block.QuotaError](err); ok {
-		return verdict.QuotaTooLow(exceeded.Quota)
+		return verdict.NamedQuotaExceeded(exceeded.Quota)
 	}
-	return verdict.QuotaUsedUp()
+	return verdict.QuotaExceeded()
 }
 
-// volumeWriteError is writeError for a write to Cinder that the status of the volume allows.
+// volumeWriteError is like writeError, for a write that the volume's status should allow. It adds a remedy if Cinder
+// rejects the write as busy anyway.
 func volumeWriteError(ctx context.Context, what, volumeID string, err error) error {
 	if errors.Is(err, cloud.ErrBusy) {
 		return withRemedy(writeError(ctx, what, err), verdict.CinderRefuses(volumeID))
@@ -123,7 +124,7 @@ func writeErrorCode(err error) codes.Code {
 	return codes.Aborted
 }
 
-// refusalError returns the status for a verdict that refuses. detail may be empty.
+// refusalError returns the gRPC error for a verdict whose action is Refuse. detail may be empty.
 func refusalError(v verdict.Verdict, object, state, detail string) error {
 	text := fmt.Sprintf("%s is %s: %s", object, cmp.Or(state, "without a status"), v.Reason)
 	if detail != "" {
@@ -132,7 +133,7 @@ func refusalError(v verdict.Verdict, object, state, detail string) error {
 	return status.Error(v.Code, text)
 }
 
-// volumeRefusal is refusalError for a volume, with the way out of its status.
+// volumeRefusal is like refusalError, and adds the remedy for the volume's status.
 func volumeRefusal(rule verdict.Verdict, v block.Volume, detail string) error {
 	refusal := refusalError(rule, "volume "+v.ID, string(v.Status), detail)
 	if rule.Code == codes.NotFound { // it is being deleted, and of no more use to this RPC
@@ -141,12 +142,12 @@ func volumeRefusal(rule verdict.Verdict, v block.Volume, detail string) error {
 	return withRemedy(refusal, verdict.OfVolume(v))
 }
 
-// invalidArgument returns the status for a request that can never succeed as it is.
+// invalidArgument returns the gRPC error for a request that can never succeed as it is.
 func invalidArgument(format string, args ...any) error {
 	return status.Errorf(codes.InvalidArgument, format, args...)
 }
 
-// aborted returns the status for an operation that is in progress, or that another call may
+// aborted returns the gRPC error for an operation that is in progress, or that another call may
 // complete.
 func aborted(format string, args ...any) error {
 	return status.Errorf(codes.Aborted, format, args...)

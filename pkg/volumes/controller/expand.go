@@ -15,7 +15,7 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// ControllerExpandVolume extends a volume, attached or not, and waits until Cinder shows the new
+// ControllerExpandVolume extends a volume, attached or not, and waits until Cinder reports the new
 // size.
 func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerExpandVolumeRequest) (*csi.ControllerExpandVolumeResponse, error) {
 	if r.GetVolumeId() == "" {
@@ -40,13 +40,13 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 	if err := s.checkNotHandedOver(ctx, v); err != nil {
 		return nil, err
 	}
-	op := operation{"ControllerExpandVolume", "extend " + v.ID, eventNotGrown, volumeSubject(v)}
+	op := operation{"ControllerExpandVolume", "extend " + v.ID, eventNotExtended, volumeSubject(v)}
 	v, err = (&expansion{p: p, desired: desired}).run(ctx, v)
 	if err := s.report(ctx, op, err); err != nil {
 		return nil, err
 	}
-	// Also for a raw volume, and if it had its size before this call: some hypervisors do not tell
-	// the guest that a disk has grown, and only NodeExpandVolume rescans it and compares its size.
+	// NodeExpansionRequired is set even for a raw volume, and even if the volume already had the size. Some hypervisors
+	// do not tell the guest that a disk has grown, and only NodeExpandVolume rescans the disk and checks its size.
 	return &csi.ControllerExpandVolumeResponse{CapacityBytes: v.SizeGiB * gib, NodeExpansionRequired: true}, nil
 }
 
@@ -54,8 +54,8 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 type expansion struct {
 	p       *project
 	desired sizeRange
-	// requested is true after this call has sent its POST, reset after it has asked Cinder to reset
-	// the status after an earlier failure. It does each once.
+	// requested is true after this call has requested the extension. reset is true after it has asked Cinder to reset
+	// the status that an earlier failure left. It does each at most once.
 	requested, reset bool
 }
 
@@ -108,15 +108,15 @@ func (e *expansion) extend(ctx context.Context, v block.Volume) error {
 	case errors.Is(err, cloud.ErrQuota):
 		return withRemedy(sizeError("extend volume %s to %d GiB: request a smaller size, or raise the limit: %v", v.ID, e.desired.minGiB, err), quotaRemedy(err))
 	case errors.Is(err, cloud.ErrUnsupported):
-		return withRemedy(status.Errorf(codes.FailedPrecondition, "extend volume %s: this Cinder cannot extend an attached volume; scale the Pods down first: %v", v.ID, err), verdict.StopPods())
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "extend volume %s: this Cinder cannot extend an attached volume: %v", v.ID, err), verdict.NeedsDetachedVolume())
 	case errors.Is(err, cloud.ErrDenied) && len(v.Attachments) > 0: // the policy volume:extend_attached_volume
-		return withRemedy(writeError(ctx, "extend attached volume "+v.ID, err), verdict.StopPods())
+		return withRemedy(writeError(ctx, "extend attached volume "+v.ID, err), verdict.NeedsDetachedVolume())
 	default:
 		return volumeWriteError(ctx, "extend volume "+v.ID, v.ID, err)
 	}
 }
 
-// sizeError returns the status of an extension that failed because of the size. After Aborted or
+// sizeError returns the gRPC error for an extension that failed because of the size. After Aborted or
 // ResourceExhausted, external-resizer would keep requesting the first size even if the user has
 // asked for a smaller one since (pkg/util/util.go, IsFinalError).
 func sizeError(format string, args ...any) error {

@@ -10,28 +10,31 @@ import (
 )
 
 const (
-	// alertDelay is how long the alert UnderlayVolumesNeedSomebody waits. It covers the patience for all states that
-	// copy no data.
+	// alertDelay is how long the alert UnderlayVolumesNeedSomebody waits before it fires. No grace period of a state
+	// that copies no data is longer.
 	alertDelay = 20 * time.Minute
-	// copyMargin is added to the patience for a copy, whose speed differs widely between clouds.
+	// copyMargin is added to the grace period of an operation that copies data before it counts as failed, because the
+	// speed differs widely between clouds.
 	copyMargin = time.Hour
 )
 
-// retained is withRemedy for a deletion that waits until dependent objects are deleted, as under a retention policy.
-func retained(err error, r verdict.Remedy) error {
-	return &obstacle{status: status.Convert(err), remedy: r, retained: true}
+// withDependentsRemedy is like withRemedy, for a deletion that has to wait until dependent objects are deleted. That is
+// normal under a retention policy, so the metric does not count it as a failure.
+func withDependentsRemedy(err error, r verdict.Remedy) error {
+	return &blockedError{status: status.Convert(err), remedy: r, awaitsDependents: true}
 }
 
-// setFailed exports whether the last attempt of an operation failed.
+// setFailed records in the metrics whether the last attempt of an operation failed.
 func (s *Service) setFailed(op operation, failed bool) {
 	s.failures.Set(op.key, op.rpc, op.subject.String(), failed)
 }
 
-// isFailure reports whether an obstacle that has lasted this long is a failure, rather than a normal wait.
+// isFailure reports whether an operation that err has blocked for this long counts as failed in the metrics, rather
+// than as waiting normally.
 func isFailure(err error, lasted time.Duration) bool {
-	o, ok := errors.AsType[*obstacle](err)
-	if !ok || o.retained {
+	blocked, ok := errors.AsType[*blockedError](err)
+	if !ok || blocked.awaitsDependents {
 		return false
 	}
-	return o.remedy.Patience <= alertDelay || lasted >= o.remedy.Patience+copyMargin
+	return blocked.remedy.GracePeriod <= alertDelay || lasted >= blocked.remedy.GracePeriod+copyMargin
 }

@@ -10,13 +10,13 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// headStart is how long the default cloud is asked alone.
+// headStart is how long findCloud waits for the default cloud before it queries the others too.
 const headStart = 5 * time.Second
 
-// findCloud returns the cloud that has the object if the request selects none and there are
-// several. external-provisioner deletes without secrets if it cannot read them (pkg/controller,
-// Delete), and a 404 of the wrong cloud would leave the volume behind. The default cloud is asked
-// first; a cloud that does not respond delays no other.
+// findCloud returns the cloud that has an object, if there are several clouds and the request selects none.
+// external-provisioner calls DeleteVolume without secrets if it cannot read them (pkg/controller, Delete), and a 404
+// from the wrong cloud would then leave the volume behind. The default cloud is queried first. A cloud that does not
+// respond does not hold up the others.
 func (s *Service) findCloud(ctx context.Context, p *project, secrets map[string]string, has func(context.Context, *project) (bool, error)) (*project, error) {
 	if secrets[block.SecretCloud] != "" || len(s.projects) == 1 {
 		return p, nil
@@ -29,15 +29,15 @@ func (s *Service) findCloud(ctx context.Context, p *project, secrets map[string]
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, len(s.projects))
-	ask := func(q *project) {
+	query := func(q *project) {
 		found, err := has(ctx, q)
 		answers <- answer{q, found && err == nil, err}
 	}
-	go ask(p)
+	go query(p)
 	pending, rest := 1, s.otherClouds()
-	late := time.NewTimer(headStart)
-	defer late.Stop()
-	var unknown error // the error of a cloud that does not respond and may have the object
+	headStartOver := time.NewTimer(headStart)
+	defer headStartOver.Stop()
+	var firstErr error // the error of a cloud that does not respond and may have the object
 	for pending > 0 {
 		select {
 		case a := <-answers:
@@ -45,15 +45,15 @@ func (s *Service) findCloud(ctx context.Context, p *project, secrets map[string]
 			if a.found {
 				return a.from, nil
 			}
-			unknown = cmp.Or(unknown, a.err)
-		case <-late.C:
+			firstErr = cmp.Or(firstErr, a.err)
+		case <-headStartOver.C:
 		}
 		for _, q := range rest {
-			go ask(q)
+			go query(q)
 		}
 		pending, rest = pending+len(rest), nil
 	}
-	return p, unknown
+	return p, firstErr
 }
 
 // otherClouds returns all clouds but the default one.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -18,7 +17,8 @@ import (
 // groupUpdating is the status of a group while volumes join or leave.
 const groupUpdating block.Status = "updating"
 
-// groupDescription marks a group that was created here for group snapshots and may be dissolved.
+// groupDescription returns the description of the groups that this cluster creates for group snapshots. The driver
+// empties and deletes only groups with this description.
 func (s *Service) groupDescription() string {
 	return "Created by " + block.DriverName + " for group snapshots of cluster " + s.cluster
 }
@@ -27,13 +27,14 @@ func groupProgress(g block.Group, ended bool) progress {
 	return progress{ended, string(g.Status), verdict.OfGroup(g)}
 }
 
-// groupWriteError is writeError for a write that only an available group allows.
+// groupWriteError is like writeError, for a write that requires an available group. If the group is busy, it adds the
+// remedy for the group's status.
 func (p *project) groupWriteError(ctx context.Context, what, id string, err error) error {
 	refusal := writeError(ctx, what, err)
 	if !errors.Is(err, cloud.ErrBusy) {
 		return refusal
 	}
-	group, _ := p.Group(ctx, id) // without it, the way out stays the general one
+	group, _ := p.Group(ctx, id) // if the read fails, the error keeps its general remedy
 	return withRemedy(refusal, verdict.OfGroup(group))
 }
 
@@ -53,7 +54,7 @@ func (g *groupOperation) ensureGroup(ctx context.Context, volumes []block.Volume
 		}
 		if !freed {
 			return "", withRemedy(status.Errorf(codes.FailedPrecondition, "the volumes are in group %s, which also contains other volumes: Cinder takes snapshots of whole groups", id),
-				verdict.LeaveGroup(id, strings.Join(g.volumeIDs, ",")))
+				verdict.LeaveGroup(id))
 		}
 	}
 	group, err := g.findOrCreateGroup(ctx, volumes)
@@ -92,7 +93,7 @@ func (g *groupOperation) volumesToAdd(ctx context.Context, group string, volumes
 			}
 			if !freed {
 				return nil, withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is in group %s, and a volume can be in only one group", v.ID, v.GroupID),
-					verdict.LeaveGroup(v.GroupID, v.ID))
+					verdict.LeaveGroup(v.GroupID))
 			}
 		}
 		if v.GroupID == "" {
@@ -183,13 +184,14 @@ func (g *groupOperation) awaitAvailable(ctx context.Context, id string) error {
 	})
 }
 
-// releaseGroup dissolves our group after its snapshot is deleted, if none of its volumes is
-// attached or changing. Otherwise the group stays until its volumes are deleted or another group
-// needs them: if a volume is attached or detached at the same time, Cinder fails outside of its
-// error handling and leaves the group in "updating" until an administrator resets it, and its
-// volumes cannot be deleted (cinder/volume/manager.py, _collect_volumes_for_group).
+// releaseGroup empties and deletes this cluster's group after its group snapshot was deleted, but only if none of its
+// volumes is attached or changing. Otherwise the group stays until its volumes are deleted or another group needs them.
+//
+// The reason is a bug in Cinder. If a volume is attached or detached while it leaves a group, the group stays in
+// "updating" until an administrator resets it, and its volumes cannot be deleted (cinder/volume/manager.py,
+// _collect_volumes_for_group).
 func (s *Service) releaseGroup(ctx context.Context, p *project, id string) error {
-	group, ours, err := s.ownGroup(ctx, p, id)
+	group, ours, err := s.readOwnGroup(ctx, p, id)
 	if err != nil || !ours {
 		return err
 	}
@@ -206,19 +208,19 @@ func (s *Service) releaseGroup(ctx context.Context, p *project, id string) error
 	return s.emptyAndDelete(ctx, p, group)
 }
 
-// dissolveGroup removes the volumes from our group and deletes it. A group with another snapshot
-// stays.
+// dissolveGroup removes the volumes from a group and deletes it, if this cluster created it. A group that has another
+// group snapshot is not deleted.
 func (s *Service) dissolveGroup(ctx context.Context, p *project, id string) error {
-	group, ours, err := s.ownGroup(ctx, p, id)
+	group, ours, err := s.readOwnGroup(ctx, p, id)
 	if err != nil || !ours {
 		return err
 	}
 	return s.emptyAndDelete(ctx, p, group)
 }
 
-// ownGroup reads a group and reports whether it was created here. A group that does not exist has
-// no ID.
-func (s *Service) ownGroup(ctx context.Context, p *project, id string) (block.Group, bool, error) {
+// readOwnGroup reads a group and reports whether this cluster created it. If the group does not exist, it returns the zero
+// Group.
+func (s *Service) readOwnGroup(ctx context.Context, p *project, id string) (block.Group, bool, error) {
 	group, err := p.Group(ctx, id)
 	if errors.Is(err, cloud.ErrNotFound) {
 		return block.Group{}, false, nil
@@ -236,8 +238,8 @@ func (s *Service) emptyAndDelete(ctx context.Context, p *project, group block.Gr
 	return p.deleteGroup(ctx, group.ID)
 }
 
-// deleteEmptyGroups deletes our empty groups. A process that died after deleting a group snapshot
-// or the last volume has left them behind. Errors are logged, and the next call tries again.
+// deleteEmptyGroups deletes this cluster's empty groups. They are left behind if a process stops after deleting a group
+// snapshot or the last volume. Errors are logged, and the next call tries again.
 func (s *Service) deleteEmptyGroups(ctx context.Context, p *project) {
 	all, err := p.AllGroups(ctx)
 	if err != nil {
@@ -296,19 +298,19 @@ func (p *project) emptyGroup(ctx context.Context, group block.Group) error {
 	})
 }
 
-// leaveGroup removes a volume from a group that was created here: Cinder deletes no volume that is
-// in a group. The last volume deletes the group.
+// leaveGroup removes a volume from a group that this cluster created, because Cinder cannot delete a volume that is in
+// a group. If it was the last volume, the group is deleted.
 func (s *Service) leaveGroup(ctx context.Context, p *project, v block.Volume) error {
 	if v.GroupID == "" {
 		return nil
 	}
-	group, ours, err := s.ownGroup(ctx, p, v.GroupID)
+	group, ours, err := s.readOwnGroup(ctx, p, v.GroupID)
 	if err != nil || group.ID == "" {
 		return err
 	}
 	if !ours {
 		return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is in group %s, which this driver did not create, and Cinder cannot delete a volume that is in a group", v.ID, group.ID),
-			verdict.LeaveGroup(group.ID, v.ID))
+			verdict.LeaveGroup(group.ID))
 	}
 	if group.Status == groupUpdating { // other volumes are leaving it
 		if err := p.awaitUpdated(ctx, group.ID); err != nil {
@@ -335,7 +337,7 @@ func (s *Service) awaitGroupRemoval(ctx context.Context, p *project, v block.Vol
 	if _, err := p.awaitVolume(ctx, v.ID, func(v block.Volume) bool { return v.GroupID == "" }); err != nil {
 		return withRemedy(err, verdict.OfGroup(block.Group{ID: group, Status: groupUpdating}))
 	}
-	now, ours, err := s.ownGroup(ctx, p, group)
+	now, ours, err := s.readOwnGroup(ctx, p, group)
 	if err != nil || !ours || len(now.VolumeIDs) > 0 {
 		return err
 	}

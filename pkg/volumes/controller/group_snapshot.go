@@ -77,10 +77,10 @@ func (g *groupOperation) attemptKey() string {
 	return "take group snapshot " + g.name + " of type " + g.groupType
 }
 
-// run repeats until the group snapshot is available or has failed.
+// run looks up the group snapshot and takes the next step, until it is available or has failed.
 func (g *groupOperation) run(ctx context.Context) (block.GroupSnapshot, error) {
 	for {
-		taken, err := g.find(ctx)
+		taken, err := g.findGroupSnapshot(ctx)
 		if err != nil {
 			return taken, err
 		}
@@ -106,8 +106,9 @@ func (g *groupOperation) run(ctx context.Context) (block.GroupSnapshot, error) {
 	}
 }
 
-// find returns the oldest group snapshot of the name.
-func (g *groupOperation) find(ctx context.Context) (block.GroupSnapshot, error) {
+// findGroupSnapshot returns the oldest group snapshot with the requested name. If there is none, the result has the
+// status SnapshotGone.
+func (g *groupOperation) findGroupSnapshot(ctx context.Context) (block.GroupSnapshot, error) {
 	found, err := g.p.GroupSnapshotsNamed(ctx, g.name)
 	if errors.Is(err, cloud.ErrUnsupported) {
 		return block.GroupSnapshot{}, writeError(ctx, "look for group snapshot "+g.name, err)
@@ -124,20 +125,21 @@ func (g *groupOperation) find(ctx context.Context) (block.GroupSnapshot, error) 
 	}), nil
 }
 
-// compare reads the parts of the group snapshot, and returns AlreadyExists if they are of other volumes.
+// compare reads the snapshots of an existing group snapshot, and returns AlreadyExists if they are not those of the
+// requested volumes.
 func (g *groupOperation) compare(ctx context.Context, taken block.GroupSnapshot) error {
 	parts, err := g.p.partsOf(ctx, taken)
 	if err != nil {
 		return err
 	}
 	g.parts = parts
-	var of []string
+	var volumeIDs []string
 	for _, s := range parts {
-		of = append(of, s.VolumeID)
+		volumeIDs = append(volumeIDs, s.VolumeID)
 	}
-	slices.Sort(of)
-	if !slices.Equal(of, g.volumeIDs) {
-		return status.Errorf(codes.AlreadyExists, "group snapshot %s (%s) exists for the volumes %v, and the request names %v", g.name, taken.ID, of, g.volumeIDs)
+	slices.Sort(volumeIDs)
+	if !slices.Equal(volumeIDs, g.volumeIDs) {
+		return status.Errorf(codes.AlreadyExists, "group snapshot %s (%s) exists for the volumes %v, and the request names %v", g.name, taken.ID, volumeIDs, g.volumeIDs)
 	}
 	return nil
 }
@@ -204,8 +206,8 @@ func (p *project) awaitGroupSnapshot(ctx context.Context, id string, q verdict.Q
 	})
 }
 
-// deleteGroupSnapshotAndWait deletes a group snapshot, waits until it is gone, and releases its
-// group.
+// deleteGroupSnapshotAndWait deletes a group snapshot and waits until it is gone. It then empties and deletes the
+// volume group, if this cluster created it and all its remaining volumes are available and unattached.
 func (s *Service) deleteGroupSnapshotAndWait(ctx context.Context, p *project, taken block.GroupSnapshot) error {
 	for requested := false; ; {
 		rule := verdict.Decide(verdict.DeleteGroupSnapshot, verdict.Facts{Status: string(taken.Status)})
@@ -245,8 +247,8 @@ func (p *project) deleteGroupSnapshot(ctx context.Context, id string) error {
 		return nil
 	case isAnyOf(err, cloud.ErrBusy, cloud.ErrInvalid):
 		// A repeated DELETE is refused if the first one, whose response was lost, is in progress.
-		now, unread := p.GroupSnapshot(ctx, id)
-		if errors.Is(unread, cloud.ErrNotFound) || unread == nil && now.Status == block.SnapshotDeleting {
+		now, readErr := p.GroupSnapshot(ctx, id)
+		if errors.Is(readErr, cloud.ErrNotFound) || readErr == nil && now.Status == block.SnapshotDeleting {
 			return nil
 		}
 		return withRemedy(status.Errorf(codes.FailedPrecondition, "group snapshot %s cannot be deleted while something else uses it: %v", id, err), verdict.GroupSnapshotNotDeleted(id))
@@ -264,7 +266,7 @@ func (p *project) partsOf(ctx context.Context, taken block.GroupSnapshot) ([]blo
 	return parts, nil
 }
 
-// describeGroupSnapshot returns a group snapshot as CSI describes it.
+// describeGroupSnapshot returns a group snapshot in the form of CSI responses.
 func (s *Service) describeGroupSnapshot(ctx context.Context, p *project, taken block.GroupSnapshot, parts []block.Snapshot) (*csi.VolumeGroupSnapshot, error) {
 	all := make([]volumeCopy, 0, len(parts))
 	for _, part := range parts {

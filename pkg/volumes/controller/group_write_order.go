@@ -11,9 +11,9 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// CSI requires that a group snapshot keeps the order of writes across its volumes, or fails. Cinder takes one snapshot
-// after another if the backend has no consistent groups, as Ceph has not, and a project cannot see that
-// (cinder/volume/manager.py, _create_group_snapshot_generic).
+// CSI requires a group snapshot either to keep the order of writes across its volumes, or to fail. If the backend does
+// not support consistent groups, as with Ceph, Cinder takes the snapshots one after another (cinder/volume/manager.py,
+// _create_group_snapshot_generic). A project cannot see whether that is the case.
 
 // checkWriteOrder returns an error if more than one of the volumes can be written to, unless the class states that the
 // order is kept.
@@ -30,11 +30,12 @@ func (g *groupOperation) checkWriteOrder(volumes []block.Volume) error {
 	return withRemedy(
 		status.Errorf(codes.FailedPrecondition, "group snapshot %s may not keep the order of writes: several volumes are attached, such as %s, "+
 			"and Cinder may take their snapshots one after another", g.name, strings.Join(attached[:2], " and ")),
-		verdict.Remedy{Text: "stop the Pods first, or use a VolumeGroupSnapshotClass with the parameter `consistency: application` if you freeze the application, " +
+		verdict.Remedy{Text: "take it while no Pod uses the volumes, or use a VolumeGroupSnapshotClass with the parameter `consistency: application` if you freeze the application, " +
 			"or `consistency: backend` if the storage backend takes simultaneous snapshots, which Ceph does not"})
 }
 
-// confirmWriteOrder deletes a group snapshot that no response has named if its volumes were attached while Cinder took it.
+// confirmWriteOrder repeats checkWriteOrder before a group snapshot is returned for the first time. If its volumes were
+// attached while Cinder took it, the group snapshot is deleted.
 func (g *groupOperation) confirmWriteOrder(ctx context.Context, taken block.GroupSnapshot) error {
 	if g.consistent || !g.p.unconfirmedGroups.has(g.name) {
 		return nil

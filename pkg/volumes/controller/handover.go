@@ -15,19 +15,16 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// PersistentVolumes reads those of the cluster.
+// PersistentVolumes looks up the PersistentVolumes of the cluster.
 type PersistentVolumes interface {
 	// CheckPersistentVolume returns cloud.ErrNotFound if there is none with this name.
 	CheckPersistentVolume(ctx context.Context, name string) error
-}
-
-// volumeFinder is an optional part of PersistentVolumes. Without it, only the name in a request is checked.
-type volumeFinder interface {
 	// CheckVolumeHandle returns cloud.ErrNotFound if no PersistentVolume names the volume.
 	CheckVolumeHandle(ctx context.Context, volumeID string) error
 }
 
-// accessModes are those of Kubernetes, as external-provisioner translates them (pkg/accessmodes/access_modes.go).
+// accessModes maps CSI access modes to the Kubernetes access modes from which external-provisioner derives them
+// (pkg/accessmodes/access_modes.go).
 var accessModes = map[csi.VolumeCapability_AccessMode_Mode]string{
 	csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER:        "ReadWriteOnce",
 	csi.VolumeCapability_AccessMode_SINGLE_NODE_MULTI_WRITER:  "ReadWriteOnce",
@@ -52,16 +49,16 @@ func recordCapabilities(metadata map[string]string, all []*csi.VolumeCapability)
 	}
 }
 
-// handedOver reports whether a volume was handed over to another cluster. Two clusters may have the same --cluster,
-// so it is that which has the PersistentVolume that the volume names.
+// handedOver reports whether `underlay handover` has moved a volume to another cluster. Two clusters may have the same
+// --cluster, so the owner is the cluster that has the PersistentVolume which the volume's metadata name.
 func (s *Service) handedOver(ctx context.Context, v block.Volume) (bool, error) {
-	if v.Holder() == "" || s.cluster != "" && s.cluster == v.Metadata[block.MetadataCluster] { // the new cluster's UID
+	if v.HandedOverTo() == "" || s.cluster != "" && s.cluster == v.Metadata[block.MetadataCluster] { // a handover writes the new cluster's UID there
 		return false, nil
 	}
 	if s.options.PersistentVolumes == nil {
-		return false, status.Errorf(codes.FailedPrecondition, "volume %s was handed over, and without access to Kubernetes the driver cannot tell to which cluster. %s", v.ID, takeOver(v))
+		return false, status.Errorf(codes.FailedPrecondition, "volume %s was handed over, and without access to Kubernetes the driver cannot tell to which cluster. %s", v.ID, takeOverAdvice)
 	}
-	switch err := s.options.PersistentVolumes.CheckPersistentVolume(ctx, v.Holder()); {
+	switch err := s.options.PersistentVolumes.CheckPersistentVolume(ctx, v.HandedOverTo()); {
 	case errors.Is(err, cloud.ErrNotFound):
 		return true, nil
 	case err != nil:
@@ -72,19 +69,12 @@ func (s *Service) handedOver(ctx context.Context, v block.Volume) (bool, error) 
 
 // checkNotHandedOver returns an error for a volume that was handed over to another cluster.
 func (s *Service) checkNotHandedOver(ctx context.Context, v block.Volume) error {
-	gone, err := s.handedOver(ctx, v)
-	if gone {
-		return status.Errorf(codes.FailedPrecondition, "volume %s was handed over to cluster %s. %s", v.ID, text.Short(v.Metadata[block.MetadataCluster]), takeOver(v))
+	moved, err := s.handedOver(ctx, v)
+	if moved {
+		return status.Errorf(codes.FailedPrecondition, "volume %s was handed over to cluster %s. %s", v.ID, text.Short(v.Metadata[block.MetadataCluster]), takeOverAdvice)
 	}
 	return err
 }
 
-func takeOver(v block.Volume) string {
-	return "If no other cluster uses it: " + string(clearMetadata(v, block.MetadataHolder))
-}
-
-// clearMetadata returns the command that empties a key, which then counts as absent. `volume unset` gets 404 for the
-// driver's keys: it puts the key into the URL, and Cinder has no route for one with a slash.
-func clearMetadata(v block.Volume, key string) text.Command {
-	return text.Commandf("openstack volume set --property %s= %s", key, v.ID)
-}
+// takeOverAdvice has no command, because the driver cannot see whether the other cluster uses the volume.
+const takeOverAdvice = "If no other cluster uses it, see " + block.ManualOtherOwner

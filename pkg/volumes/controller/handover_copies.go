@@ -3,14 +3,14 @@ package controller
 import (
 	"context"
 
-	"underlay/pkg/volumes/block"
-
 	"k8s.io/klog/v2"
+
+	"underlay/pkg/volumes/block"
 )
 
-// keepsCopiesOf reports whether a volume was handed over to another cluster. Its snapshots and backups are then kept
-// with it: deleting the old namespace must not take them. Without access to Kubernetes, as in underlay cleanup, the
-// caller has decided that.
+// keepsCopiesOf reports whether the snapshots and backups of a volume must be kept because the volume was handed over
+// to another cluster. Deleting the namespace in the old cluster must not delete them. Without access to Kubernetes, as
+// in `underlay cleanup`, it returns false, because the caller has already made that check.
 func (s *Service) keepsCopiesOf(ctx context.Context, p *project, volumeID string) (bool, error) {
 	if volumeID == "" || s.options.PersistentVolumes == nil {
 		return false, nil
@@ -19,14 +19,15 @@ func (s *Service) keepsCopiesOf(ctx context.Context, p *project, volumeID string
 	if err != nil {
 		return false, readError(ctx, "read volume "+volumeID, err)
 	}
-	gone, err := s.handedOver(ctx, v)
-	if gone {
+	moved, err := s.handedOver(ctx, v)
+	if moved {
 		klog.FromContext(ctx).Info("The volume was handed over to another cluster, so its snapshot or backup is not deleted", "volume", volumeID)
 	}
-	return gone, err
+	return moved, err
 }
 
-// keepsGroupSnapshot is keepsCopiesOf for any volume of a group snapshot, which Cinder deletes only whole.
+// keepsGroupSnapshot reports whether keepsCopiesOf is true for any volume of a group snapshot. Cinder can delete a
+// group snapshot only as a whole.
 func (s *Service) keepsGroupSnapshot(ctx context.Context, p *project, parts []block.Snapshot) (bool, error) {
 	if s.options.PersistentVolumes == nil {
 		return false, nil

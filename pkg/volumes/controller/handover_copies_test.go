@@ -23,7 +23,7 @@ func TestHandedOver_KeepsItsCopies(t *testing.T) {
 			volume := old.create("pvc-1", 1).GetVolumeId()
 			id := old.snapshot("daily", volume, map[string]string{"type": kind}).GetSnapshotId()
 			old.ready(id)
-			if err := old.client.SetMetadata(t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + volume}); err != nil {
+			if err := old.client.SetMetadata(t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHandedOverTo: "pv-" + volume}); err != nil {
 				t.Fatal(err)
 			}
 			for i, p := range []*process{old, next} {
@@ -46,7 +46,7 @@ func TestHandedOver_KeepsItsGroupSnapshot(t *testing.T) {
 		id := must(w, old.CreateVolumeGroupSnapshot, &csi.CreateVolumeGroupSnapshotRequest{
 			Name: "daily", Parameters: map[string]string{"groupType": "consistent"}, SourceVolumeIds: []string{stays, moves},
 		}).GetGroupSnapshot().GetGroupSnapshotId()
-		if err := old.client.SetMetadata(t.Context(), moves, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + moves}); err != nil {
+		if err := old.client.SetMetadata(t.Context(), moves, map[string]string{block.MetadataCluster: "uid", block.MetadataHandedOverTo: "pv-" + moves}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -82,7 +82,7 @@ func TestHandedOver_KeepsCopiesWhileUnknown(t *testing.T) {
 				} else {
 					remove = rpcOf(old.DeleteSnapshot, deleteCopy(s.backUp("daily", s.v, map[string]string{"type": test.kind})))
 				}
-				if err := s.client.SetMetadata(t.Context(), s.v, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + s.v}); err != nil {
+				if err := s.client.SetMetadata(t.Context(), s.v, map[string]string{block.MetadataCluster: "uid", block.MetadataHandedOverTo: "pv-" + s.v}); err != nil {
 					t.Fatal(err)
 				}
 				before := s.w.left()
@@ -131,7 +131,7 @@ func TestHandedOver_DuringBackup(t *testing.T) {
 	onCeph(t, func(w *testCloud, _ *process, volume string) {
 		old := w.start(func(o *controller.Options) { o.PersistentVolumes = answering{cloud.ErrNotFound} })
 		id := old.snapshot("daily", volume, fullBackup).GetSnapshotId()
-		if err := old.client.SetMetadata(w.t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + volume}); err != nil {
+		if err := old.client.SetMetadata(w.t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHandedOverTo: "pv-" + volume}); err != nil {
 			w.t.Fatal(err)
 		}
 		refused(w, old.DeleteSnapshot, deleteCopy(id), codes.FailedPrecondition, "backing-up")
@@ -145,7 +145,7 @@ func TestHandedOver_DuringBackup(t *testing.T) {
 
 func TestHandedOver_ReleasesUnscheduledBackup(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
-		if err := p.client.SetMetadata(w.t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + volume}); err != nil {
+		if err := p.client.SetMetadata(w.t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHandedOverTo: "pv-" + volume}); err != nil {
 			w.t.Fatal(err)
 		}
 		old := w.start(func(o *controller.Options) { o.PersistentVolumes = answering{cloud.ErrNotFound} })

@@ -25,7 +25,7 @@ func TestHandedOver_OnlyTheNewCluster(t *testing.T) {
 		}
 		old, next, cutOff, alone := with(cloud.ErrNotFound), with(nil), with(cloud.ErrUnavailable), w.start()
 		id := old.create("pvc-1", 1).GetVolumeId()
-		if err := old.client.SetMetadata(t.Context(), id, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + id}); err != nil {
+		if err := old.client.SetMetadata(t.Context(), id, map[string]string{block.MetadataCluster: "uid", block.MetadataHandedOverTo: "pv-" + id}); err != nil {
 			t.Fatal(err)
 		}
 		grow := &csi.ControllerExpandVolumeRequest{VolumeId: id, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib}}
@@ -33,13 +33,13 @@ func TestHandedOver_OnlyTheNewCluster(t *testing.T) {
 		refused(w, old.ControllerExpandVolume, grow, codes.FailedPrecondition, "handed over")
 		refused(w, old.ControllerModifyVolume, &csi.ControllerModifyVolumeRequest{VolumeId: id, MutableParameters: map[string]string{"metadata/a": "b"}}, codes.FailedPrecondition, "handed over")
 		refused(w, cutOff.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id}, codes.Unavailable)
-		refused(w, alone.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id}, codes.FailedPrecondition, "openstack volume set --property "+block.MetadataHolder+"= "+id)
+		refused(w, alone.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: id}, codes.FailedPrecondition, string(block.ManualOtherOwner))
 		old.delete(id)
 		old.wantEvent("VolumeHandedOver", id)
 		w.want(id, "available")
 
 		attach := publish(id, w.nodes[0])
-		attach.VolumeContext = map[string]string{block.MetadataHolder: "pv-" + id}
+		attach.VolumeContext = map[string]string{block.MetadataHandedOverTo: "pv-" + id}
 		must(w, cutOff.ControllerPublishVolume, attach)
 		next.detach(id, w.nodes[0])
 		must(w, next.ControllerExpandVolume, grow)
@@ -53,3 +53,5 @@ func TestHandedOver_OnlyTheNewCluster(t *testing.T) {
 		w.want(restored, "gone")
 	})
 }
+
+func (a answering) CheckVolumeHandle(context.Context, string) error { return a.err }

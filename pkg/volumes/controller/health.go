@@ -41,7 +41,7 @@ func camelCase(name string) string {
 	return b.String()
 }
 
-// ControllerGetVolumeHealth returns the health of a volume as far as Cinder knows.
+// ControllerGetVolumeHealth returns the health of a volume, based on its status in Cinder.
 func (s *Service) ControllerGetVolumeHealth(ctx context.Context, r *csi.ControllerGetVolumeHealthRequest) (*csi.ControllerGetVolumeHealthResponse, error) {
 	v, err := s.existingVolume(ctx, r.GetVolumeId(), r.GetSecrets())
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"underlay/internal/hypervisor"
+	"underlay/internal/cloud"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -19,10 +19,10 @@ func TestDetach_ComputeServiceDown(t *testing.T) {
 		s.attach(s.v, s.node)
 		s.cloud.SetComputeServiceDown(s.node, true)
 		for range 24 {
-			refused(s.w, s.ControllerUnpublishVolume, unpublish(s.v, s.node), codes.Unavailable, hypervisor.Advice(s.node))
+			refused(s.w, s.ControllerUnpublishVolume, unpublish(s.v, s.node), codes.Unavailable, cloud.HypervisorAdvice, "openstack server evacuate "+s.node)
 			time.Sleep(15 * time.Second)
 		}
-		s.wantEvent("VolumeHeld", hypervisor.Advice(s.node))
+		s.wantEvent("VolumeHeld", cloud.HypervisorAdvice, "openstack server evacuate "+s.node)
 		if got := strings.Join(s.events, "\n"); strings.Contains(got, "volume set --state") {
 			t.Errorf("got the advice to reset a volume that is in order: %s", got)
 		}
@@ -47,8 +47,8 @@ func TestAttach_ComputeServiceDown(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				s := newScene(t)
 				prepare(s)
-				refused(s.w, s.ControllerPublishVolume, publish(s.v, s.node), codes.Aborted, hypervisor.Advice(s.node))
-				s.wantEvent("VolumeNotAttached", hypervisor.Advice(s.node))
+				refused(s.w, s.ControllerPublishVolume, publish(s.v, s.node), codes.Aborted, cloud.HypervisorAdvice, "openstack server evacuate "+s.node)
+				s.wantEvent("VolumeNotAttached", cloud.HypervisorAdvice, "openstack server evacuate "+s.node)
 			})
 		})
 	}

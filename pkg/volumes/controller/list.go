@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -19,8 +20,8 @@ import (
 
 // volumePage reads one page of the volumes of all clouds. A token is CLOUD/MARKER; the marker is
 // the ID of the last volume of the previous page, or "" at the beginning of a cloud.
-func (s *Service) volumePage(ctx context.Context, token string, most int32) (page []block.Volume, next string, err error) {
-	if most < 0 {
+func (s *Service) volumePage(ctx context.Context, token string, maxEntries int32) (page []block.Volume, next string, err error) {
+	if maxEntries < 0 {
 		return nil, "", invalidArgument("max_entries is negative")
 	}
 	names := slices.Sorted(maps.Keys(s.projects))
@@ -32,7 +33,7 @@ func (s *Service) volumePage(ctx context.Context, token string, most int32) (pag
 		}
 		name, marker = token[:at], token[at+1:]
 	}
-	page, after, err := s.projects[name].VolumePage(ctx, marker, int(most))
+	page, after, err := s.projects[name].VolumePage(ctx, marker, int(maxEntries))
 	if err != nil {
 		return nil, "", pageError(ctx, "list volumes", marker, err)
 	}
@@ -45,8 +46,8 @@ func (s *Service) volumePage(ctx context.Context, token string, most int32) (pag
 	return page, "", nil
 }
 
-// pageError returns the status of a page that could not be read. After Aborted for an unknown
-// marker the caller starts again.
+// pageError returns the gRPC error for a page that could not be read. If the marker is no longer valid, the code is
+// Aborted, which tells the caller to list again from the beginning.
 func pageError(ctx context.Context, what, marker string, err error) error {
 	if marker != "" && (errors.Is(err, cloud.ErrNotFound) || errors.Is(err, cloud.ErrInvalid)) {
 		return aborted("%s: the token is no longer valid, list again from the beginning: %v", what, err)
@@ -57,12 +58,14 @@ func pageError(ctx context.Context, what, marker string, err error) error {
 // ListVolumes lists the volumes of all clouds page by page. Without a limit in the request a page
 // is as large as the cloud makes it, so that no complete list is held in memory.
 func (s *Service) ListVolumes(ctx context.Context, r *csi.ListVolumesRequest) (*csi.ListVolumesResponse, error) {
+	requested := time.Now()
 	page, next, err := s.volumePage(ctx, r.GetStartingToken(), r.GetMaxEntries())
 	if err != nil {
 		return nil, err
 	}
 	answer := &csi.ListVolumesResponse{NextToken: next, Entries: make([]*csi.ListVolumesResponse_Entry, 0, len(page))}
 	for _, v := range page {
+		s.attachments.noteListed(v, requested)
 		answer.Entries = append(answer.Entries, &csi.ListVolumesResponse_Entry{
 			Volume: s.describe(v), Status: &csi.ListVolumesResponse_VolumeStatus{PublishedNodeIds: attachedServers(v)},
 		})
@@ -118,12 +121,12 @@ func (s *Service) GetCapacity(ctx context.Context, r *csi.GetCapacityRequest) (*
 	answer := &csi.GetCapacityResponse{MinimumVolumeSize: wrapperspb.Int64(gib)}
 	zone := r.GetAccessibleTopology().GetSegments()[block.TopologyZone]
 	if zone != "" && s.usesCinderZones() {
-		there, err := p.Zones(ctx)
+		cinderZones, err := p.Zones(ctx)
 		if err != nil {
 			return nil, readError(ctx, "list storage availability zones", err)
 		}
-		if len(there) > 0 && block.ZoneOf(zone, there) == "" {
-			regional, err := s.regionalZones(ctx, p, there, []string{zone})
+		if len(cinderZones) > 0 && block.ZoneOf(zone, cinderZones) == "" {
+			regional, err := s.regionalZones(ctx, p, cinderZones, []string{zone})
 			if err != nil {
 				return nil, err
 			}

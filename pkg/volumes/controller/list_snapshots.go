@@ -84,8 +84,8 @@ func (s *Service) GetSnapshot(ctx context.Context, r *csi.GetSnapshotRequest) (*
 	return &csi.GetSnapshotResponse{Snapshot: d}, nil
 }
 
-// readCopy reads one snapshot or backup. A failed one is an error with the reason, which the
-// sidecar shows to the user: it never becomes ready. The source of a finished backup is deleted.
+// readCopy reads one snapshot or backup, and deletes the source of a finished backup. A failed snapshot or backup never
+// becomes ready, so it returns an error with the reason, which the sidecar shows to the user.
 func (p *project) readCopy(ctx context.Context, id string) (volumeCopy, error) {
 	c, err := p.volumeCopy(ctx, id)
 	if err != nil {
@@ -107,8 +107,8 @@ func (p *project) readCopy(ctx context.Context, id string) (volumeCopy, error) {
 	return c, nil
 }
 
-// listCopies reads one page of up to most entries; 0 is the cloud's own page size.
-func (p *project) listCopies(ctx context.Context, volumeID, token string, most int) ([]volumeCopy, string, error) {
+// listCopies reads one page of up to maxEntries snapshots and backups. 0 selects the cloud's default page size.
+func (p *project) listCopies(ctx context.Context, volumeID, token string, maxEntries int) ([]volumeCopy, string, error) {
 	var page []volumeCopy
 	marker, inBackups := strings.CutPrefix(token, tokenBackup)
 	if !inBackups {
@@ -116,7 +116,7 @@ func (p *project) listCopies(ctx context.Context, volumeID, token string, most i
 		if token != "" && !ok {
 			return nil, "", aborted("unknown token %q: list again from the beginning", token)
 		}
-		snapshots, next, err := p.SnapshotPage(ctx, volumeID, after, most)
+		snapshots, next, err := p.SnapshotPage(ctx, volumeID, after, maxEntries)
 		if err != nil {
 			return nil, "", pageError(ctx, "list snapshots", after, err)
 		}
@@ -129,14 +129,14 @@ func (p *project) listCopies(ctx context.Context, volumeID, token string, most i
 		}
 		marker = ""
 	}
-	return p.backupsAfter(ctx, page, volumeID, marker, most)
+	return p.backupsAfter(ctx, page, volumeID, marker, maxEntries)
 }
 
-// backupsAfter fills a page with backups. For a full page it only checks whether there are any. Cinder cannot filter by
-// volume, because it files most backups under their temporary volumes.
-func (p *project) backupsAfter(ctx context.Context, page []volumeCopy, volumeID, marker string, most int) ([]volumeCopy, string, error) {
+// backupsAfter appends backups to a page. If the page is already full, it only checks whether there are any. It cannot
+// use Cinder's filter by volume, because the volume_id of most backups is that of a temporary volume.
+func (p *project) backupsAfter(ctx context.Context, page []volumeCopy, volumeID, marker string, maxEntries int) ([]volumeCopy, string, error) {
 	for {
-		backups, next, err := p.BackupPage(ctx, "", marker, backupPageSize(volumeID, most-len(page), most))
+		backups, next, err := p.BackupPage(ctx, "", marker, backupPageSize(volumeID, maxEntries-len(page), maxEntries))
 		if marker == "" && (errors.Is(err, cloud.ErrUnsupported) || errors.Is(err, cloud.ErrNotFound)) {
 			return page, "", nil // a cloud without backups
 		}
@@ -147,7 +147,7 @@ func (p *project) backupsAfter(ctx context.Context, page []volumeCopy, volumeID,
 			if volumeID != "" && b.SourceVolumeID() != volumeID {
 				continue
 			}
-			if most > 0 && len(page) >= most {
+			if maxEntries > 0 && len(page) >= maxEntries {
 				return page, tokenBackup + marker, nil
 			}
 			page, marker = append(page, copyOfBackup(b)), b.ID
@@ -162,10 +162,10 @@ func (p *project) backupsAfter(ctx context.Context, page []volumeCopy, volumeID,
 	}
 }
 
-// backupPageSize returns how many backups to read for a page of most entries that has room for more; 0 is the cloud's
-// own page size.
-func backupPageSize(volumeID string, room, most int) int {
-	if volumeID != "" || most == 0 {
+// backupPageSize returns how many backups to request from Cinder when a page of maxEntries has room for that many more.
+// 0 selects the cloud's default page size.
+func backupPageSize(volumeID string, room, maxEntries int) int {
+	if volumeID != "" || maxEntries == 0 {
 		return 0
 	}
 	return max(room, 1)

@@ -46,7 +46,8 @@ func (s *Service) ControllerModifyVolume(ctx context.Context, r *csi.ControllerM
 	if err := s.checkNotHandedOver(ctx, v); err != nil {
 		return nil, err
 	}
-	// The claim must not show a class whose effect it does not have.
+	// An unknown parameter is refused, because the PVC would otherwise report a VolumeAttributesClass that was not
+	// fully applied.
 	if err := s.refuseUnknown(ctx, volumeSubject(v), unknown); err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func (p *project) modify(ctx context.Context, v block.Volume, desired modifyRequ
 	if err != nil {
 		return err
 	}
-	// The type comes first, because it can be refused: nothing must have changed then.
+	// The type is changed first, so that nothing has changed if the retype is refused.
 	if err := p.retype(ctx, v, desired); err != nil {
 		return err
 	}
@@ -109,7 +110,7 @@ func (p *project) retype(ctx context.Context, v block.Volume, desired modifyRequ
 	if err := p.Retype(ctx, v.ID, t.Name, desired.migrate); err != nil {
 		refusal := finalError(volumeWriteError(ctx, "retype volume "+v.ID+" to "+t.Name, v.ID, err))
 		if v.GroupID != "" && isAnyOf(err, cloud.ErrBusy, cloud.ErrInvalid) { // cinder/volume/api.py, retype
-			return withRemedy(refusal, verdict.LeaveGroup(v.GroupID, v.ID))
+			return withRemedy(refusal, verdict.LeaveGroup(v.GroupID))
 		}
 		return refusal
 	}
@@ -131,7 +132,7 @@ func retypeKey(id, volumeType string, desired modifyRequest) string {
 	return fmt.Sprint("retype ", id, " to ", volumeType, " ", desired.migrate)
 }
 
-// retypeError returns the status of a retype that Cinder has given up.
+// retypeError returns the gRPC error for a retype that Cinder started and could not complete.
 func (p *project) retypeError(ctx context.Context, id, volumeType string, desired modifyRequest) error {
 	advice := ""
 	if !desired.migrate {
@@ -151,7 +152,7 @@ func (p *project) retypeError(ctx context.Context, id, volumeType string, desire
 // (cinder/volume/manager.py, retype; cinder/objects/snapshot.py, obj_what_changed).
 func (p *project) checkRetype(ctx context.Context, v block.Volume, t block.Type) error {
 	if len(v.Attachments) > 0 && t.Multiattach != v.Multiattach && t.ExtraSpecs != nil {
-		return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is attached, and Cinder enables or disables multiattach only on detached volumes", v.ID), verdict.StopPods())
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is attached, and Cinder enables or disables multiattach only on detached volumes", v.ID), verdict.NeedsDetachedVolume())
 	}
 	id := v.ID
 	for marker := ""; ; {

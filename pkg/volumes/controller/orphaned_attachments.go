@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
-	"underlay/internal/hypervisor"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -31,43 +30,43 @@ func (p *project) server(ctx context.Context, id string) (block.Server, error) {
 // only the refusal shows that the hypervisor is down.
 func (p *project) serverAfterRefusal(ctx context.Context, id string, refusal error) (block.Server, error) {
 	server, err := p.server(ctx, id)
-	if errors.Is(refusal, hypervisor.ErrDown) {
-		server.HostStatus = hypervisor.StatusUnknown
+	if errors.Is(refusal, cloud.ErrHypervisorDown) {
+		server.HostStatus = cloud.HostStatusUnknown
 	}
 	return server, err
 }
 
-// holder returns the first server of the attachments that exists, or the last if all are gone. It
-// is the zero value if an attachment has no server.
+// holder reads the server of each attachment in order and returns the first that still exists. If all these servers
+// were deleted, it returns the last. An attachment without a server ID ends the search with the zero value.
 func (p *project) holder(ctx context.Context, attachments []block.Attachment) (server block.Server, err error) {
 	for _, a := range attachments {
 		if a.ServerID == "" {
 			return block.Server{}, nil
 		}
-		if server, err = p.server(ctx, a.ServerID); err != nil || verdict.Classify(server) != verdict.Gone {
+		if server, err = p.server(ctx, a.ServerID); err != nil || verdict.ServerStateOf(server) != verdict.ServerGone {
 			return server, err
 		}
 	}
 	return server, nil
 }
 
-// holderRemedy returns the way out for a volume that is refused. holder is the server that has it
-// or that it is reserved for, or the zero value.
+// holderRemedy returns the remedy for a volume on which an operation is refused. holder is the server to which the
+// volume is attached or for which it is reserved, or the zero value.
 func holderRemedy(v block.Volume, holder block.Server) verdict.Remedy {
-	switch r := verdict.OfServer(holder); {
+	switch r := verdict.OfServer(holder, v); {
 	case r.Text != "":
 		r.Held = true
 		return r
 	case holder.ID == "" || len(v.Attachments) > 0:
 		return verdict.OfVolume(v)
-	case verdict.Classify(holder) == verdict.Offloaded:
+	case verdict.ServerStateOf(holder) == verdict.ServerOffloaded:
 		return verdict.OfHolder(v, block.Attachment{ServerID: holder.ID})
 	default:
-		return verdict.OfMapping(v, holder.ID)
+		return verdict.OfAttachmentOnlyInNova(v, holder.ID)
 	}
 }
 
-// heldError returns the status for a volume that is refused, with the server that has it.
+// heldError returns the gRPC error for a refused operation on a volume, and names the server that holds the volume.
 func heldError(rule verdict.Verdict, v block.Volume, holder block.Server) error {
 	detail := ""
 	switch {
@@ -79,13 +78,13 @@ func heldError(rule verdict.Verdict, v block.Volume, holder block.Server) error 
 	return withRemedy(refusalError(rule, "volume "+v.ID, string(v.Status), detail), holderRemedy(v, holder))
 }
 
-// mappingError returns the status for a wait that ends with err while Nova lists the volume at a
-// server and Cinder shows no such attachment. The wait has seen that since began.
-func mappingError(ctx context.Context, v block.Volume, serverID string, began time.Time, err error) error {
+// onlyInNovaError returns the gRPC error for a wait that ended with err while Nova listed the volume on a server and
+// Cinder reported no such attachment. began is when the wait first saw that state.
+func onlyInNovaError(ctx context.Context, v block.Volume, serverID string, began time.Time, err error) error {
 	if ctx.Err() == nil { // a read has failed, so the state is not known
 		return err
 	}
-	r := verdict.OfMapping(v, serverID)
+	r := verdict.OfAttachmentOnlyInNova(v, serverID)
 	if r.Since.IsZero() {
 		r.Since = began
 	}
@@ -93,10 +92,10 @@ func mappingError(ctx context.Context, v block.Volume, serverID string, began ti
 	return withRemedy(readError(ctx, what, context.Cause(ctx)), r)
 }
 
-// findOrphans returns the attachments that Nova does not know. Nova reserves a volume before it
-// asks the compute host and does not release it if that fails (nova/compute/api.py,
-// _attach_volume). Of the other attachments, it returns one server. A server that is being built
-// does not list its volumes yet and counts as a holder.
+// findOrphans returns the attachments that exist in Cinder but not in Nova, and the server of one of the other
+// attachments. Orphans arise because Nova reserves a volume before it calls the compute host, and does not release it
+// if that call fails (nova/compute/api.py, _attach_volume). A server that is being built does not list its volumes yet,
+// so its attachments are not orphans.
 func (p *project) findOrphans(ctx context.Context, volumeID string, all []block.Attachment) (orphans []block.Attachment, holder block.Server, err error) {
 	for _, a := range all {
 		if a.ServerID == "" {
@@ -106,9 +105,9 @@ func (p *project) findOrphans(ctx context.Context, volumeID string, all []block.
 		if err != nil {
 			return nil, block.Server{}, err
 		}
-		state := verdict.Classify(server)
-		known := state == verdict.Building
-		if state != verdict.Gone && !known {
+		state := verdict.ServerStateOf(server)
+		known := state == verdict.ServerBuilding
+		if state != verdict.ServerGone && !known {
 			if known, err = p.attachedInNova(ctx, a.ServerID, volumeID); err != nil {
 				return nil, block.Server{}, err
 			}
@@ -122,9 +121,9 @@ func (p *project) findOrphans(ctx context.Context, volumeID string, all []block.
 	return orphans, holder, nil
 }
 
-// holders returns the servers that have the volume or are about to get it. Cinder shows the latter
-// only in its attachments, and ambiguous requests nowhere.
-func (p *project) holders(ctx context.Context, v block.Volume) ([]string, error) {
+// holders returns the IDs of the servers to which the volume is attached or is being attached. The latter do not appear
+// in the volume itself. They come from Cinder's list of attachments, and from attach requests whose response was lost.
+func (p *project) attachedOrAttachingServers(ctx context.Context, v block.Volume) ([]string, error) {
 	ids := attachedServers(v)
 	if v.Status == block.StatusGone {
 		return ids, nil
@@ -158,18 +157,17 @@ func (p *project) attachedInNova(ctx context.Context, serverID, volumeID string)
 	return false, nil
 }
 
-// deleteOrphans deletes attachments in Cinder that Nova does not know. The caller has just asked
-// Nova. Cinder asks it again and refuses if Nova still has the volume (cinder/volume/api.py,
-// attachment_deletion_allowed).
+// deleteOrphans deletes attachments in Cinder that the caller has just found to be missing in Nova. Cinder checks with
+// Nova again, and refuses if the server still has the volume (cinder/volume/api.py, attachment_deletion_allowed).
 func (s *Service) deleteOrphans(ctx context.Context, p *project, v block.Volume, orphans []block.Attachment) error {
 	for _, a := range orphans {
 		if a.ID == "" {
 			return withRemedy(aborted("volume %s is attached to server %s, which no longer exists in Nova, and Cinder does not show the ID of the attachment", v.ID, a.ServerID),
-				verdict.OrphanStays(v.ID, a.ID))
+				verdict.OrphanNotDeleted(v.ID, a.ID))
 		}
 		if err := p.DeleteAttachment(ctx, a.ID); err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			return withRemedy(writeError(ctx, "delete the attachment of volume "+v.ID+" to server "+a.ServerID+", which no longer exists in Nova", err),
-				verdict.OrphanStays(v.ID, a.ID))
+				verdict.OrphanNotDeleted(v.ID, a.ID))
 		}
 		s.recordEvent(ctx, volumeSubject(v), eventOrphan, a.ID, fmt.Sprintf("Volume %s was still attached to server %s, which no longer exists in Nova. The attachment was removed", v.ID, a.ServerID))
 	}

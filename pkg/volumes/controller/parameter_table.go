@@ -11,24 +11,26 @@ import (
 type Parameter struct {
 	// On is the kind of object that has the parameter, e.g. "StorageClass".
 	On string
-	// Name as users write it. Only names with a slash are case-sensitive. A name that ends in KEY
-	// stands for all names with its prefix.
+	// Name is the name as users write it. Only names with a slash are case-sensitive. A name that ends in KEY stands
+	// for all names with its prefix.
 	Name string
 	// Default describes the behavior without the parameter, Meaning what it does.
 	Default, Meaning string
 	// Ours is true if the driver in kubernetes/cloud-provider-openstack does not have it.
 	Ours bool
-	// synonyms are what other drivers call it. They are not read, only answered with Name.
+	// synonyms are the names that other drivers use for the parameter. They have no effect, but the message about an
+	// unknown parameter suggests Name for them.
 	synonyms []string
-	// unadvised is true for a name that is deprecated or that only the sidecars write. It is never
+	// neverSuggested is true for a name that is deprecated or that only the sidecars write. It is never
 	// suggested.
-	unadvised bool
+	neverSuggested bool
 }
 
 // anyKey ends the name of a parameter that stands for all names with its prefix.
 const anyKey = "KEY"
 
-// match reports whether name is this parameter. key is what stands for KEY, else the name.
+// match reports whether name refers to this parameter. If the parameter's name ends in KEY, key is the part of name
+// after the prefix. Otherwise key is name itself.
 func (p Parameter) match(name string) (key string, ok bool) {
 	if prefix, several := strings.CutSuffix(p.Name, anyKey); several {
 		return strings.CutPrefix(name, prefix)
@@ -60,8 +62,8 @@ func (t parameterTable[T]) declared() []Parameter {
 	return all
 }
 
-// read stores the values and returns the names that neither the table nor the sidecars know. Of
-// names that differ only in case, the one that is spelled as declared wins.
+// read parses values into a T, and returns the names that neither the table nor the sidecars know. If several names
+// differ only in case, the one that is spelled as in the table takes precedence.
 func (t parameterTable[T]) read(values map[string]string, into *T) (unknown unknownParameters, err error) {
 	unknown.on, unknown.values = t.on, values
 	declaredSpelling := func(name string) int {

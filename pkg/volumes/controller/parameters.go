@@ -46,7 +46,7 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 		},
 	},
 	{
-		Parameter{Name: "encrypted", Default: "false", Ours: true, unadvised: true, Meaning: "Another name for `requireEncryption`, as in the classes of other clouds."},
+		Parameter{Name: "encrypted", Default: "false", Ours: true, neverSuggested: true, Meaning: "Another name for `requireEncryption`, as in the classes of other clouds."},
 		func(o *createRequest, _, value string) error {
 			if !config.IsOff(value) {
 				o.encryptedBy = "encrypted"
@@ -98,7 +98,7 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	},
 	{
 		Parameter{
-			Name: sidecarPrefix + "pv" + anyKey, Default: "none", unadvised: true,
+			Name: sidecarPrefix + "pv" + anyKey, Default: "none", neverSuggested: true,
 			Meaning: "Set automatically: with `--extra-create-metadata`, external-provisioner adds the names of PVC and PersistentVolume. They become metadata of the volume.",
 		},
 		func(o *createRequest, key, value string) error {
@@ -106,7 +106,7 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 			return nil
 		},
 	},
-	{Parameter{Name: "fsType", Meaning: "Read by external-provisioner: the deprecated name of `csi.storage.k8s.io/fstype`.", unadvised: true}, nil},
+	{Parameter{Name: "fsType", Meaning: "Read by external-provisioner: the deprecated name of `csi.storage.k8s.io/fstype`.", neverSuggested: true}, nil},
 }, deprecatedSecrets("Provisioner", "ControllerPublish", "NodeStage", "NodePublish"))}
 
 // deprecatedSecrets returns the rows of the old parameters that name a Secret. external-provisioner
@@ -116,7 +116,7 @@ func deprecatedSecrets(uses ...string) []parameterRow[createRequest] {
 	for _, use := range uses {
 		for _, part := range []string{"Name", "Namespace"} {
 			rows = append(rows, parameterRow[createRequest]{Parameter: Parameter{
-				Name: "csi" + use + "Secret" + part, Meaning: "Read by external-provisioner: a deprecated way to name a Secret.", unadvised: true,
+				Name: "csi" + use + "Secret" + part, Meaning: "Read by external-provisioner: a deprecated way to name a Secret.", neverSuggested: true,
 			}})
 		}
 	}
@@ -188,7 +188,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	{Parameter{Name: "backup-max-duration-seconds-per-gb", Meaning: "Accepted and ignored: no request waits for a backup."}, nil},
 	{
 		Parameter{
-			Name: sidecarPrefix + "volumesnapshot" + anyKey, Default: "none", unadvised: true,
+			Name: sidecarPrefix + "volumesnapshot" + anyKey, Default: "none", neverSuggested: true,
 			Meaning: "Set automatically: with `--extra-create-metadata`, external-snapshotter adds the names of the VolumeSnapshot and its content. They become metadata of the snapshot.",
 		},
 		func(o *copyRequest, key, value string) error {
@@ -218,7 +218,7 @@ var groupSnapshotClass = parameterTable[groupRequest]{on: "VolumeGroupSnapshotCl
 	},
 	{
 		Parameter{
-			Name: sidecarPrefix + "volumegroupsnapshotcontent/name", Default: "none", Ours: true, unadvised: true,
+			Name: sidecarPrefix + "volumegroupsnapshotcontent/name", Default: "none", Ours: true, neverSuggested: true,
 			Meaning: "Set automatically: with `--extra-create-metadata`, external-snapshotter adds it. Events are recorded on this object.",
 		},
 		storeText(func(o *groupRequest) *string { return &o.content }),
@@ -254,7 +254,7 @@ var attributesClass = parameterTable[modifyRequest]{on: "VolumeAttributesClass",
 			synonyms: append([]string{"appendVolumeMetadata"}, metadataSynonyms...),
 		},
 		func(o *modifyRequest, key, value string) error {
-			if key == block.MetadataCluster || key == block.MetadataClusterID || key == block.MetadataHolder {
+			if key == block.MetadataCluster || key == block.MetadataClusterID || key == block.MetadataHandedOverTo {
 				return invalidArgument("the metadata key %s marks the cluster that owns a volume and cannot be changed", key)
 			}
 			o.metadata[key] = value

@@ -8,10 +8,9 @@ import (
 	"underlay/internal/keylock"
 )
 
-// pendingWrites are requests that continue when their caller's deadline passes. A gateway or a busy
-// API worker may execute a request that was cut off minutes later, when it does harm: it creates a
-// second volume, or detaches a volume that a new Pod uses. Callers with the same request wait for
-// the pending one.
+// pendingWrites tracks write requests that continue after their caller's deadline has passed. Canceling them would not
+// be safe: a gateway or a busy API worker may still execute a canceled request minutes later, and then create a second
+// volume, or detach a volume that a new Pod uses. Callers with the same request wait for the pending one.
 type pendingWrites struct {
 	running keylock.Locks // by name; held until the request ends
 }

@@ -20,12 +20,12 @@ type resource[T any] struct {
 	name string
 	id   func(T) string
 	get  func(ctx context.Context, id string) (T, error)
-	// list is nil if there is none.
+	// list is nil if the objects cannot be listed.
 	list func(ctx context.Context, marker string, limit int) (page []T, next string, err error)
 }
 
-// slowListBackoff is how long objects are read one by one after a list that timed out,
-// failedListBackoff after one that failed. A single broken object can make the whole list fail.
+// slowListBackoff is how long objects are read one by one after a list request has timed out. failedListBackoff is the
+// same after any other failure. A single broken object can make the whole list fail.
 const (
 	slowListBackoff   = 2 * time.Minute
 	failedListBackoff = 20 * time.Second
@@ -41,7 +41,7 @@ const maxFailures = 3
 const (
 	// readCost is what the read of one object costs, in entries of a list.
 	readCost = 10
-	// minListed is the number of waiters from which a list can save enough calls to be tried.
+	// minListed is the minimum number of awaited objects for which a list is tried.
 	minListed = 4
 	// listCostAge is how long the cost of the list is remembered: a project may shrink.
 	listCostAge = 10 * time.Minute
@@ -61,8 +61,8 @@ type poller[T any] struct {
 	// noListBefore is when the list may be used again after it failed.
 	noListBefore time.Time
 	firstIndex   int
-	// unlisted is true if the latest poll reads objects one by one.
-	unlisted atomic.Bool
+	// readsOneByOne is true if the latest poll reads objects one by one.
+	readsOneByOne atomic.Bool
 }
 
 func newPoller[T any](r resource[T]) *poller[T] {
@@ -79,17 +79,18 @@ func newPoller[T any](r resource[T]) *poller[T] {
 	return p
 }
 
-// await is poll.Poller.Await without learning how long operations take.
+// await waits until settled is true for an object. It names no kind of operation, so the poller does not learn from its
+// duration.
 func (p *poller[T]) await(ctx context.Context, id string, settled func(T) bool) (T, error) {
 	return p.Await(ctx, id, "", settled)
 }
 
 // read reads the objects with these IDs, one by one or by pages.
-func (p *poller[T]) read(ctx context.Context, ids []string, tell func(string, T, error)) error {
-	p.unlisted.Store(false)
+func (p *poller[T]) read(ctx context.Context, ids []string, deliver func(string, T, error)) error {
+	p.readsOneByOne.Store(false)
 	if p.isListCheaper(len(ids)) {
 		var err error
-		if ids, err = p.list(ctx, ids, tell); err != nil {
+		if ids, err = p.list(ctx, ids, deliver); err != nil {
 			p.noListBefore = time.Now().Add(failedListBackoff)
 			if ctx.Err() != nil { // a timeout: the newest objects, which come last, would never be read
 				p.noListBefore = time.Now().Add(slowListBackoff)
@@ -97,8 +98,8 @@ func (p *poller[T]) read(ctx context.Context, ids []string, tell func(string, T,
 			return err
 		}
 	}
-	p.unlisted.Store(len(ids) > 0)
-	return p.readEach(ctx, ids, tell)
+	p.readsOneByOne.Store(len(ids) > 0)
+	return p.readEach(ctx, ids, deliver)
 }
 
 // isListCheaper reports whether the list may cost less than the reads for these waiters.
@@ -111,7 +112,7 @@ func (p *poller[T]) isListCheaper(waiters int) bool {
 }
 
 // readEach reads the objects one by one, a few at a time.
-func (p *poller[T]) readEach(ctx context.Context, ids []string, tell func(string, T, error)) error {
+func (p *poller[T]) readEach(ctx context.Context, ids []string, deliver func(string, T, error)) error {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -133,7 +134,7 @@ func (p *poller[T]) readEach(ctx context.Context, ids []string, tell func(string
 		}
 		for range batch {
 			if a := <-answers; a.err == nil || errors.Is(a.err, cloud.ErrNotFound) {
-				tell(a.id, a.object, a.err)
+				deliver(a.id, a.object, a.err)
 			} else {
 				failures = append(failures, a.err)
 			}
@@ -147,7 +148,7 @@ func (p *poller[T]) readEach(ctx context.Context, ids []string, tell func(string
 
 // list reads pages until all IDs were seen, or until it has cost as much as their single reads. It
 // returns the IDs that were not seen: an object can also move between pages while they are read.
-func (p *poller[T]) list(ctx context.Context, ids []string, tell func(string, T, error)) ([]string, error) {
+func (p *poller[T]) list(ctx context.Context, ids []string, deliver func(string, T, error)) ([]string, error) {
 	left := map[string]bool{}
 	for _, id := range ids {
 		left[id] = true
@@ -160,7 +161,7 @@ func (p *poller[T]) list(ctx context.Context, ids []string, tell func(string, T,
 		}
 		for _, object := range page {
 			id := p.resource.id(object)
-			tell(id, object, nil)
+			deliver(id, object, nil)
 			delete(left, id)
 		}
 		cost += max(len(page), readCost)
@@ -168,7 +169,7 @@ func (p *poller[T]) list(ctx context.Context, ids []string, tell func(string, T,
 		case next == "" || len(left) == 0:
 			p.listCost = cost
 		case cost >= budget:
-			p.listCost = 2 * budget // a guess, so that not every further waiter tries again
+			p.listCost = 2 * budget // an estimate, high enough that one more waiter does not cause another try
 		default:
 			marker = next
 			continue
@@ -178,12 +179,12 @@ func (p *poller[T]) list(ctx context.Context, ids []string, tell func(string, T,
 	}
 }
 
-// pollUntil calls look with backoff until the change has ended or look fails. If the deadline ends
-// it, the error has the last state and its way out.
-func pollUntil(ctx context.Context, what string, look func() (progress, error)) error {
+// pollUntil calls check with backoff until it reports that the change has ended, or fails. If the deadline passes
+// first, the error has the last status and its remedy.
+func pollUntil(ctx context.Context, what string, check func() (progress, error)) error {
 	last := progress{state: "not read"}
 	for gap := poll.MinInterval; ctx.Err() == nil; gap = min(gap*2, poll.MaxInterval) {
-		now, err := look()
+		now, err := check()
 		if err != nil && ctx.Err() != nil {
 			break
 		}
@@ -195,10 +196,11 @@ func pollUntil(ctx context.Context, what string, look func() (progress, error)) 
 	return withRemedy(readError(ctx, what+" is still "+last.state, context.Cause(ctx)), last.remedy)
 }
 
-// progress is one look at an object that is changing.
+// progress is the result of one read of an object that is changing.
 type progress struct {
 	ended bool
-	// state is the status of the object, and remedy its way out. They are needed until it has ended.
+	// state is the status of the object, and remedy is the advice in case it stays in that status. Both are needed only
+	// while ended is false.
 	state  string
 	remedy verdict.Remedy
 }

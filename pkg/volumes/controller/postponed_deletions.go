@@ -10,7 +10,7 @@ import (
 // seconds, often for days.
 const recheckAfter = 10 * time.Minute
 
-// postponedDeletions has the backups whose deletion was requested, and which stay because of other backups of their
+// postponedDeletions records the backups whose deletion was requested, but has to wait for other backups of the same
 // volume. The zero value is ready to use.
 type postponedDeletions struct {
 	mu   sync.Mutex
@@ -25,7 +25,7 @@ type postponedDeletion struct {
 	outdated bool
 }
 
-// add records why a backup stays, and returns that error.
+// add records why a backup cannot be deleted yet, and returns that error.
 func (d *postponedDeletions) add(backup volumeCopy, refusal error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -63,7 +63,8 @@ func (d *postponedDeletions) has(id string) bool {
 	return d.byID[id] != nil && time.Since(d.byID[id].checked) <= forgetAfter
 }
 
-// recent returns a backup and why it stays, or a nil error if that has to be checked.
+// recent returns a backup and the error with which its deletion was recently postponed. The error is nil if there is no
+// such record, or if Cinder has to be checked again.
 func (d *postponedDeletions) recent(id string) (volumeCopy, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

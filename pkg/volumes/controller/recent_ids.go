@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// recentIDs remembers IDs for as long as a sidecar may take to call again. The zero value is ready to use.
+// recentIDs is a set of IDs or names. An entry expires after forgetAfter, the longest time that a sidecar takes to
+// retry. The zero value is ready to use.
 type recentIDs struct {
 	mu    sync.Mutex
 	added map[string]time.Time
@@ -26,7 +27,7 @@ func (r *recentIDs) addLocked(id string) {
 	r.added[id] = time.Now()
 }
 
-// firstAdded adds an ID unless it is there, and returns when it was added.
+// firstAdded adds an ID unless the set already has it, and returns when it was added.
 func (r *recentIDs) firstAdded(id string) time.Time {
 	if !r.has(id) {
 		r.add(id)
@@ -36,8 +37,8 @@ func (r *recentIDs) firstAdded(id string) time.Time {
 	return r.added[id]
 }
 
-// recall reports whether an ID is there, and then keeps it for as long as a new one.
-func (r *recentIDs) recall(id string) bool {
+// hasAndRenew reports whether the set has an ID, and if so restarts the time until it expires.
+func (r *recentIDs) hasAndRenew(id string) bool {
 	found := r.has(id)
 	if found {
 		r.add(id)

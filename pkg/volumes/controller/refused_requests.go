@@ -17,7 +17,7 @@ import (
 // immediateRetries is how often a request is attempted again before the pauses begin.
 const immediateRetries = 2
 
-// retryPause is the pause after a failed attempt. It doubles from first to longest.
+// retryPause is the pause after a failed attempt. It starts at first, and doubles after each attempt up to longest.
 type retryPause struct{ first, longest time.Duration }
 
 var (
@@ -31,8 +31,8 @@ var (
 	pauseAfterRefusal = retryPause{15 * time.Minute, 4 * time.Hour}
 )
 
-// refusedRequests has the requests whose last attempt wrote to the cloud and then failed. The sidecars repeat them every
-// 30 seconds, often for days. The zero value is ready to use.
+// refusedRequests delays the retries of requests whose last attempt wrote to the cloud and then failed. The sidecars
+// repeat such a request every 30 seconds, often for days. The zero value is ready to use.
 type refusedRequests struct {
 	mu    sync.Mutex
 	byKey map[string]*refusedRequest
@@ -43,7 +43,8 @@ type refusedRequest struct {
 	attempts int
 	// until is the end of the pause, and seen the time of the last call.
 	until, seen time.Time
-	// persists reports whether the cause still exists, and replaces the pause. It is nil if only another attempt can show that.
+	// persists reports whether the cause of the failure still exists. If it is set, it decides in place of the pause.
+	// It is nil if only another attempt can tell.
 	persists func(context.Context) bool
 }
 
@@ -100,14 +101,15 @@ func (r *refusedRequests) get(key string) (refusedRequest, bool) {
 	return *last, true
 }
 
-// attemptKey includes the preferred zone: after a failure, the scheduler may choose a node in another one.
+// attemptKey returns the key of the request in refusedRequests. It includes the preferred zone, because after a failure
+// the scheduler may choose a node in another zone.
 func (c *creation) attemptKey() string {
 	return "create volume " + c.request.key() + " in " + strings.Join(c.request.zones[:min(len(c.request.zones), 1)], "")
 }
 
 // rememberFailure records a volume that Cinder has accepted and failed to create.
 func (c *creation) rememberFailure(v block.Volume, err error) {
-	if v.ID != "" && !isRetriable(status.Code(err)) && remedyOf(err) == verdict.CinderFails() {
+	if v.ID != "" && !isRetriable(status.Code(err)) && remedyOf(err).Text == verdict.CinderFails().Text {
 		c.p.refusedRequests.add(c.attemptKey(), err, pauseAfterFailure, nil)
 	}
 }

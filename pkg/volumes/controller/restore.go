@@ -3,7 +3,6 @@ package controller
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -15,11 +14,12 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// A restore has either one step, in which Cinder creates the volume from the backup, or two: the driver creates an empty
-// volume, and Cinder overwrites it. restore_plan.go chooses, this file has the second step, restore_risks.go lists what
-// can be wrong with the result, and restore_check.go decides whether the volume may be returned.
+// A backup is restored either in one step, in which Cinder creates the volume from the backup, or in two steps: the
+// driver creates an empty volume, and Cinder overwrites it. restore_plan.go chooses between them, and this file
+// implements the second step. restore_risks.go lists what can be wrong with the result, and restore_check.go decides
+// whether the volume may be returned.
 
-// restoreRule is the access rule for the second step.
+// restoreRule is the access rule that an application credential needs for the second step.
 const restoreRule = "POST /**/backups/*/restore"
 
 // targetDescription is the description of a volume that is created empty for a restore. It differs from
@@ -33,7 +33,8 @@ func (c *creation) hasTwoSteps(v block.Volume) bool {
 	return v.Description == c.s.targetDescription(c.request.sourceSnapshotID)
 }
 
-// isMarkedReturned reports whether a response may have named a restored volume. completeMetadata adds the mark before that.
+// isMarkedReturned reports whether CreateVolume may have returned a restored volume. completeMetadata writes the key
+// block.MetadataRestoredAs just before that happens.
 func isMarkedReturned(v block.Volume) bool { return v.Metadata[block.MetadataRestoredAs] == v.ID }
 
 // awaitsRestore reports whether a volume was created empty for the requested backup, and does not have its data yet.
@@ -42,8 +43,8 @@ func (c *creation) awaitsRestore(v block.Volume) bool {
 	return c.hasTwoSteps(v) && v.SourceBackupID != c.request.sourceSnapshotID && !isMarkedReturned(v)
 }
 
-// restore has Cinder overwrite an empty volume with the backup, and waits for that. The volume is deleted before an
-// error after which the sidecar may not call again.
+// restore asks Cinder to overwrite an empty volume with the backup, and waits for the result. It deletes the volume
+// before it returns a final error.
 func (c *creation) restore(ctx context.Context, v block.Volume) error {
 	err := c.requestRestore(ctx, v)
 	switch {
@@ -52,8 +53,8 @@ func (c *creation) restore(ctx context.Context, v block.Volume) error {
 	case isRetriable(status.Code(err)):
 		return err
 	}
-	if kept := c.p.deleteAndWait(ctx, v); kept != nil {
-		return abortedBy(kept, "%s; the empty volume %s is not deleted yet", status.Convert(err).Message(), v.ID)
+	if deleteErr := c.p.deleteAndWait(ctx, v); deleteErr != nil {
+		return abortedBy(deleteErr, "%s; the empty volume %s is not deleted yet", status.Convert(err).Message(), v.ID)
 	}
 	if status.Code(err) != codes.PermissionDenied {
 		return err
@@ -99,8 +100,8 @@ func (c *creation) awaitBackup(ctx context.Context) error {
 	return cmp.Or(err, c.facts.changing)
 }
 
-// checkRepeatable returns an error unless the backup still has the data that were restored from it. A final error means
-// that the restored volume may be their only copy.
+// checkRepeatable returns nil if the backup can be restored again with the same data. A final error means that it
+// cannot, so the restored volume may be the only copy of those data.
 func (c *creation) checkRepeatable(ctx context.Context) error {
 	if err := c.awaitBackup(ctx); err != nil || !c.facts.overwritten {
 		return err
@@ -117,12 +118,9 @@ func (p *project) lockRestore(ctx context.Context, backupID string) (unlock func
 	return unlock, nil
 }
 
-// restoreBackup makes the call, and remembers if it is not allowed.
+// restoreBackup calls RestoreBackup, and records in restoreDenied if the credentials do not allow it.
 func (p *project) restoreBackup(ctx context.Context, backupID, volumeID string) error {
-	err := fmt.Errorf("the client cannot restore into a volume: %w", cloud.ErrDenied)
-	if restorer, can := p.Cloud.(backupRestorer); can {
-		err = restorer.RestoreBackup(ctx, backupID, volumeID)
-	}
+	err := p.RestoreBackup(ctx, backupID, volumeID)
 	if cloud.Forbidden(err) && !p.restoreDenied.Swap(true) {
 		klog.FromContext(ctx).Info("The credentials do not allow restoring a backup into an existing volume, which incremental backups and some backups on Ceph need. "+
 			"Add the access rule to them",
@@ -135,7 +133,7 @@ func (p *project) restoreBackup(ctx context.Context, backupID, volumeID string) 
 // the backup, and names no cause.
 func (c *creation) restoreFailure(ctx context.Context) string {
 	backup, err := c.p.volumeCopy(ctx, c.request.sourceSnapshotID)
-	if err != nil || !backup.backup {
+	if err != nil || !backup.isBackup {
 		return ""
 	}
 	why := "the restore of backup " + backup.id + " failed"
@@ -145,7 +143,7 @@ func (c *creation) restoreFailure(ctx context.Context) string {
 	if encrypted, _ := c.p.isEncrypted(ctx, backup); encrypted {
 		why += "; an encrypted backup can be restored only with the volume type of its original volume"
 	}
-	if backup.stored.SnapshotID != "" && driverOf(backup.stored) == driverCeph {
+	if backup.cinderBackup.SnapshotID != "" && driverOf(backup.cinderBackup) == driverCeph {
 		why += "; Cinder's Ceph backup driver has erased its data if another backup of the same volume was deleted"
 	}
 	return why
@@ -153,17 +151,16 @@ func (c *creation) restoreFailure(ctx context.Context) string {
 
 // mayBeDeniedRestore reports whether the access rules lack the second step, or Cinder refused the last one. It makes no call.
 func (p *project) mayBeDeniedRestore(ctx context.Context) bool {
-	rules, has := p.Cloud.(restoreRules)
-	return p.restoreDenied.Load() || has && !rules.RulesAllowRestore(ctx)
+	return p.restoreDenied.Load() || !p.RulesAllowRestore(ctx)
 }
 
-// noVolume is an ID that no volume has.
-const noVolume = "00000000-0000-0000-0000-000000000000"
+// absentVolumeID is an ID that no volume has.
+const absentVolumeID = "00000000-0000-0000-0000-000000000000"
 
 // isDeniedRestore finds out whether the credentials, which can be replaced at any time, allow the second step. It requests
 // a restore into a volume that does not exist: Cinder checks its policy first (cinder/backup/api.py, restore).
 func (p *project) isDeniedRestore(ctx context.Context, backupID string) (bool, error) {
-	switch err := p.restoreBackup(ctx, backupID, noVolume); {
+	switch err := p.restoreBackup(ctx, backupID, absentVolumeID); {
 	case cloud.Forbidden(err):
 		return true, nil
 	case err == nil || isAnyOf(err, cloud.ErrNotFound, cloud.ErrInvalid, cloud.ErrBusy):

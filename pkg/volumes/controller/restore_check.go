@@ -8,14 +8,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/advice"
 	"underlay/internal/cloud"
+	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
 
-// checkRestored decides whether an existing volume may be returned, whichever driver or release began its restore. The
-// status does not show that: an administrator may have reset it. If the volume is not ready, checkRestored has taken the
-// next step, and the caller reads the volume again.
+// checkRestored decides whether a restored volume may be returned, whichever driver or release began its restore. The
+// volume's status is not enough for that, because an administrator may have reset it. If ready is false and there is no
+// error, checkRestored has taken the next step, and the caller reads the volume again.
 func (c *creation) checkRestored(ctx context.Context, v block.Volume) (ready bool, err error) {
 	if !c.s.isRestored(c.request, v) {
 		return true, nil
@@ -65,21 +67,25 @@ func (c *creation) risksOfRestored(v block.Volume) []restoreRisk {
 	return risks
 }
 
-// keptVolumeError returns the status for a volume that is neither returned nor deleted. It is not final, because
+// keptVolumeError returns the gRPC error for a volume that is neither returned nor deleted. It is not final, because
 // external-provisioner would then forget the volume.
 func keptVolumeError(v block.Volume, cause error) error {
 	kept := abortedBy(cause, "volume %s is kept, but not used for the PVC", v.ID)
 	if remedy := remedyOf(cause); remedy.Text != "" {
-		return withRemedy(kept, verdict.Remedy{Text: remedy.Text + ". The restore starts again once the volume is deleted: " + deleteIfUnused(v)})
+		remedy.GracePeriod = 0
+		return withRemedy(kept, remedy.WithRepair(deleteIfUnused(v)))
 	}
 	return kept
 }
 
-func deleteIfUnused(v block.Volume) string {
-	return "check the data in the volume; if you do not need them, and no server or PersistentVolume uses it, run `openstack volume delete " + v.ID + "`"
+// deleteIfUnused returns the repair that lets the restore into a volume start again.
+func deleteIfUnused(v block.Volume) advice.Repair {
+	return advice.Deletes(text.Commandf("openstack volume delete %s", v.ID), "the data in the volume is lost", block.ManualPending).
+		Requires("# to restore the backup again, make sure that no server or PersistentVolume uses the volume and that you do not need its data")
 }
 
-// restoreProgress is what Cinder shows of a restore whose volume has a usable status.
+// restoreProgress says whether the restore into a volume has finished, as far as Cinder reveals. It applies to a volume
+// with a usable status.
 type restoreProgress int
 
 const (
@@ -88,9 +94,11 @@ const (
 	restoreUnknown
 )
 
-// restoreProgress uses src_backup_id. Up to Train, the only sign is that a restore replaces the volume's metadata with those
-// of the original volume, which had some if the backup names a PVC. A vendor's backup driver may not do that, so the restore
-// starts again only once.
+// restoreProgress finds out whether a restore has finished. From Ussuri, Cinder then writes src_backup_id.
+//
+// Up to Train, the only sign is that the restore replaces the volume's metadata with those of the original volume. The
+// original is known to have had metadata if the backup names a PVC. A vendor's backup driver may not restore metadata
+// at all, so unchanged metadata cause only one new attempt.
 func (c *creation) restoreProgress(v block.Volume) restoreProgress {
 	f := c.facts
 	upstreamWithoutNames := v.Description == pluginDescription && v.Metadata[claimName] == ""
@@ -117,7 +125,8 @@ func (c *creation) hasRequestedMetadata(v block.Volume) bool {
 
 // replaceUnfinished deletes a volume that lacks the data of its backup.
 func (c *creation) replaceUnfinished(ctx context.Context, v block.Volume) error {
-	// The restore may still be running, and then ends before the backup is available.
+	// The restore may still be running. checkRepeatable waits until the backup is available again, and by then the
+	// restore has ended.
 	unusable := c.checkRepeatable(ctx)
 	if isRetriable(status.Code(unusable)) {
 		return unusable
@@ -138,12 +147,12 @@ func (c *creation) replaceUnfinished(ctx context.Context, v block.Volume) error 
 			verdict.Remedy{Text: "create the PVC again from another backup; `openstack volume backup list` shows them"})
 	case use != unused:
 		return withRemedy(aborted("%s; the volume is kept, because it may be in use", why),
-			verdict.Remedy{Text: deleteIfUnused(v)})
+			verdict.Remedy{Text: "check the data in the volume"}.WithRepair(deleteIfUnused(v)))
 	}
 	return c.restartRestore(ctx, v, why)
 }
 
-// replaceRisky deletes a restored volume that nobody uses, if it must be encrypted and is not, or if another restore would
+// replaceRisky deletes an unused restored volume if it must be encrypted and is not, or if restoring it again would
 // have fewer risks.
 func (c *creation) replaceRisky(ctx context.Context, v block.Volume) (replaced bool, err error) {
 	var refusal error
@@ -165,13 +174,13 @@ func (c *creation) replaceRisky(ctx context.Context, v block.Volume) (replaced b
 	case unusable != nil:
 		return false, nil //nolint:nilerr // the volume may be the only copy of the data
 	case refusal != nil:
-		return true, c.p.deleteRefused(ctx, v, refusal)
+		return true, c.p.deleteUnsuitable(ctx, v, refusal)
 	default:
 		return true, c.restartRestore(ctx, v, why)
 	}
 }
 
-// reasonToRestart says why another restore would be better than the one that a volume had, or is "".
+// reasonToRestart returns why restoring the backup again would be safer than using the existing volume, or "".
 func (c *creation) reasonToRestart(ctx context.Context, v block.Volume) (string, error) {
 	direct := "Cinder has created volume " + v.ID + " directly from backup " + c.facts.backup.id
 	if c.oneStepRisk(v) != "" {
@@ -189,11 +198,11 @@ func (c *creation) reasonToRestart(ctx context.Context, v block.Volume) (string,
 type usage int
 
 const (
-	// unused is a volume that no response has named.
+	// unused means that the volume was never returned.
 	unused usage = iota
-	// maybeUsed is a volume that a response may have named, but that has no known PersistentVolume. It is never deleted.
+	// maybeUsed means that the volume may have been returned, but has no known PersistentVolume. It is never deleted.
 	maybeUsed
-	// inUse is a volume that is attached or bound, as far as the driver can see. It is returned as it is.
+	// inUse means that the volume is attached or bound, as far as the driver can tell. It is returned unchanged.
 	inUse
 )
 
@@ -201,10 +210,9 @@ func (c *creation) usageOf(ctx context.Context, v block.Volume) (usage, error) {
 	if len(v.Attachments) > 0 {
 		return inUse, nil
 	}
-	// The driver itself extends a restored volume.
+	// The driver itself extends restored volumes, so the statuses of an extension do not indicate another user.
 	idle := slices.Contains([]block.Status{block.StatusAvailable, block.StatusExtending, block.StatusErrorExtending}, v.Status)
-	// Releases before 0.4.0 wrote the requested metadata without the mark.
-	returned := isMarkedReturned(v) || v.SourceBackupID != "" && c.hasRequestedMetadata(v)
+	returned := isMarkedReturned(v) || c.wasReturnedWithoutMark(v)
 	err := c.checkPersistentVolume(ctx, v)
 	unreadable := errors.Is(err, cloud.ErrDenied)
 	switch {
@@ -212,7 +220,7 @@ func (c *creation) usageOf(ctx context.Context, v block.Volume) (usage, error) {
 		return inUse, nil
 	case !unreadable && !errors.Is(err, cloud.ErrNotFound):
 		return maybeUsed, status.Errorf(codes.Unavailable, "find out whether a PersistentVolume names volume %s: %v", v.ID, err)
-	case returned, !idle, unreadable && v.Description == pluginDescription: // that driver leaves no sign on a volume that it returns
+	case returned, !idle, unreadable && v.Description == pluginDescription: // cinder-csi-plugin does not mark the volumes that it returns
 		return maybeUsed, nil
 	default:
 		return unused, nil
@@ -226,10 +234,7 @@ func (c *creation) checkPersistentVolume(ctx context.Context, v block.Volume) er
 	if volumes == nil {
 		return cloud.ErrDenied
 	}
-	if finder, can := volumes.(volumeFinder); can {
-		return finder.CheckVolumeHandle(ctx, v.ID)
-	}
-	return volumes.CheckPersistentVolume(ctx, c.request.name)
+	return volumes.CheckVolumeHandle(ctx, v.ID)
 }
 
 // restartRestore deletes the volume. If this call has created it, the next call creates it again.

@@ -13,23 +13,26 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// With a chunked backup driver, a restored volume that is a file is only as long as the backup, whatever size Cinder shows.
+// With a chunked backup driver, a restored volume that is a file is only as long as the backup, whatever size Cinder reports.
 // Extending the volume corrects its length. A volume that is to be larger than its backup is therefore created smaller than
 // requested, and extended after the restore. If Cinder refuses either, the restore starts again at the requested size.
 //
 // A volume that may still be too short after its restore is extended beyond the requested size.
 
-// extensionGiB is the minimum, so that Cinder checks quota and capacity for almost the whole volume before the restore.
+// extensionGiB is the size of the extension. It is the smallest possible, so that Cinder checks quota and capacity for
+// almost the whole volume before the restore.
 const extensionGiB = 1
 
-// planExtension reduces the size of the volume for a chunked backup, if the backup still fits.
+// planExtension reduces the requested size by extensionGiB, if the backup still fits, so that the volume can be
+// extended after the restore.
 func (c *creation) planExtension(request *block.VolumeRequest) {
-	if request.SizeGiB > c.facts.backup.sizeGiB && !c.p.notReducible.recall(c.request.name) {
+	if request.SizeGiB > c.facts.backup.sizeGiB && !c.p.notReducible.hasAndRenew(c.request.name) {
 		request.SizeGiB -= extensionGiB
 	}
 }
 
-// awaitsExtension reports whether a volume has the reduced size, and no response has named it yet.
+// awaitsExtension reports whether a restored volume still has the size that planExtension chose, and has not been
+// returned.
 func (c *creation) awaitsExtension(v block.Volume) bool {
 	return c.s.isRestored(c.request, v) && !isMarkedReturned(v) && v.SizeGiB+extensionGiB == c.request.sizes.minGiB
 }
@@ -47,14 +50,15 @@ func (c *creation) extend(ctx context.Context, v block.Volume) error {
 	}
 	c.restartAtRequestedSize()
 	klog.FromContext(ctx).Info("Deleting a restored volume that Cinder could not extend", "volume", v.ID, "err", err)
-	if kept := c.p.deleteAndWait(ctx, v); kept != nil {
-		return abortedBy(kept, "Cinder could not extend the restored volume %s, and it is not deleted yet", v.ID)
+	if deleteErr := c.p.deleteAndWait(ctx, v); deleteErr != nil {
+		return abortedBy(deleteErr, "Cinder could not extend the restored volume %s, and it is not deleted yet", v.ID)
 	}
 	return nil
 }
 
-// isReducedSizeRefused reports whether a request has failed because of planExtension. A volume type can have a minimum
-// size (cinder/volume/volume_types.py, provision_filter_on_size).
+// isReducedSizeRefused reports whether Cinder rejected the size of a volume after planExtension reduced it below the
+// requested size. The reduced size can be less than the volume type's minimum (cinder/volume/volume_types.py,
+// provision_filter_on_size).
 func (c *creation) isReducedSizeRefused(request block.VolumeRequest, err error) bool {
 	return request.SizeGiB < c.request.sizes.minGiB && errors.Is(err, cloud.ErrInvalid) && strings.Contains(strings.ToLower(err.Error()), "size")
 }
@@ -65,8 +69,8 @@ func (c *creation) restartAtRequestedSize() {
 	c.requested, c.restoreRequested = false, false
 }
 
-// mayBeShort reports whether a restored volume is shorter than its size if it is a file, and will be after its planned
-// extension.
+// mayBeShort reports whether a restored volume, if the backend stores it as a file, may be shorter than the size that
+// Cinder reports. It returns false if a planned extension will correct the length.
 func (c *creation) mayBeShort(v block.Volume) bool {
 	f := c.facts
 	extended := c.p.extended.has(v.ID) || v.SizeGiB > max(c.request.sizes.minGiB, f.backup.sizeGiB)
@@ -76,17 +80,17 @@ func (c *creation) mayBeShort(v block.Volume) bool {
 	if v.SizeGiB > f.backup.sizeGiB {
 		return !isMarkedReturned(v) // the call that returned it has extended it, or has warned
 	}
-	return f.version.maySkipZeros() && !c.hasTwoSteps(v) || v.SizeGiB > dataSize(f.backup.stored)
+	return f.version.maySkipZeros() && !c.hasTwoSteps(v) || v.SizeGiB > dataSize(f.backup.cinderBackup)
 }
 
 // canAddExtension reports whether a volume may be extended beyond the requested size. A StorageClass with sparseRestore
 // states that its volumes are not files.
 func (c *creation) canAddExtension(v block.Volume) bool {
-	return !c.request.sparseRestore && c.request.sizes.has(v.SizeGiB+extensionGiB) && !c.p.notExtendable.recall(c.request.name)
+	return !c.request.sparseRestore && c.request.sizes.has(v.SizeGiB+extensionGiB) && !c.p.notExtendable.hasAndRenew(c.request.name)
 }
 
-// addExtension extends a restored volume beyond the requested size. If Cinder refuses that, an unused volume is deleted, and
-// the next restore needs the PVC's consent.
+// addExtension extends a restored volume beyond the requested size. If Cinder refuses, an unused volume is deleted, and
+// the next restore requires the annotation allowInexact on the PVC.
 func (c *creation) addExtension(ctx context.Context, v block.Volume, use usage) error {
 	_, err := (&expansion{p: c.p, desired: sizeRange{minGiB: v.SizeGiB + extensionGiB}}).run(ctx, v)
 	if err == nil || isRetriable(status.Code(err)) {
@@ -94,7 +98,7 @@ func (c *creation) addExtension(ctx context.Context, v block.Volume, use usage) 
 	}
 	klog.FromContext(ctx).Info("Cinder could not extend a restored volume", "volume", v.ID, "err", err)
 	c.p.notExtendable.add(c.request.name)
-	if now, unread := c.p.volume(ctx, v.ID); unread == nil {
+	if now, readErr := c.p.volume(ctx, v.ID); readErr == nil {
 		v = now
 	}
 	risks := []restoreRisk{c.shortFileRisk(v)}
@@ -106,7 +110,7 @@ func (c *creation) addExtension(ctx context.Context, v block.Volume, use usage) 
 	if refusal == nil {
 		return c.restartRestore(ctx, v, "Cinder could not extend the restored volume "+v.ID)
 	}
-	return c.p.deleteRefused(ctx, v, withRemedy(status.Errorf(status.Code(refusal), "%s (%s)", status.Convert(refusal).Message(), status.Convert(err).Message()), remedyOf(refusal)))
+	return c.p.deleteUnsuitable(ctx, v, withRemedy(status.Errorf(status.Code(refusal), "%s (%s)", status.Convert(refusal).Message(), status.Convert(err).Message()), remedyOf(refusal)))
 }
 
 // shortFileRisk returns the risk of a volume that may be too short. Cinder's NFS driver fails to extend an attached volume,

@@ -23,43 +23,40 @@ type cinderVersion int
 const (
 	// ussuri is the first release that records a finished restore on the volume, which the second step needs.
 	ussuri cinderVersion = 60
-	// zed does not skip zeros. 2023.1 and 2023.2 do, and have the same version.
+	// zed is the first version that may skip zeros in a restore. Zed itself does not, but 2023.1 and 2023.2 do, and they
+	// report the same API version.
 	zed cinderVersion = 70
 )
 
 func (v cinderVersion) recordsRestore() bool { return v >= ussuri }
 func (v cinderVersion) maySkipZeros() bool   { return v >= zed }
 
-// cinderVersion returns the version, or the one that proves nothing about zeros if the client cannot read it.
+// cinderVersion reads the minor version of Cinder's API.
 func (p *project) cinderVersion(ctx context.Context) (cinderVersion, error) {
-	inspector, can := p.Cloud.(backupInspector)
-	if !can {
-		return zed, nil
-	}
-	minor, err := inspector.BackupMicroversion(ctx)
+	minor, err := p.BackupMicroversion(ctx)
 	if err != nil {
 		return 0, readError(ctx, "read the version of Cinder", err)
 	}
 	return cinderVersion(minor), nil
 }
 
-// restoreFacts has what a restore depends on: the backup, and the cloud that stores it.
+// restoreFacts has what is known about a backup and its cloud, and determines how the backup is restored.
 type restoreFacts struct {
 	backup  volumeCopy
 	driver  backupDriver
 	version cinderVersion
-	// encrypted is read only for Ceph.
+	// encrypted is true if the backup is of an encrypted volume. It is determined only for the Ceph driver.
 	encrypted bool
 	// risks apply to every way of restoring the backup.
 	risks []restoreRisk
 	// overwritten is true if another backup has replaced the data of this one.
 	overwritten bool
-	// changing is an error while another backup may be replacing them.
+	// changing is the error to return while another backup may be replacing the data of this one, and otherwise nil.
 	changing error
 }
 
 func (p *project) readRestoreFacts(ctx context.Context, backup volumeCopy) (_ *restoreFacts, err error) {
-	b := backup.stored
+	b := backup.cinderBackup
 	f := &restoreFacts{backup: backup, driver: driverOf(b)}
 	if f.version, err = p.cinderVersion(ctx); err != nil {
 		return nil, err
@@ -70,7 +67,7 @@ func (p *project) readRestoreFacts(ctx context.Context, backup volumeCopy) (_ *r
 			return nil, err
 		}
 		f.risks, f.overwritten, f.changing = all.checkOwnData(b)
-		f.driver = all.driverOfMember(b)
+		f.driver = all.driverInChain(b)
 	}
 	if f.driver == driverCeph {
 		f.encrypted, err = p.isEncrypted(ctx, backup)
@@ -86,10 +83,10 @@ func (p *project) readRestoreFacts(ctx context.Context, backup volumeCopy) (_ *r
 // The Ceph driver is correct for a backup of an unencrypted RBD volume that goes into another RBD volume, which it copies
 // as a diff (cinder/backup/drivers/ceph.py, _restore_volume).
 func (f *restoreFacts) oneStepRisk() string {
-	switch b := f.backup.stored; {
+	switch b := f.backup.cinderBackup; {
 	case !f.version.maySkipZeros() || f.driver == driverChunked && !b.Incremental:
 		return ""
-	case !f.backup.backup:
+	case !f.backup.isBackup:
 		return "the data of some backups are corrupt, and this one can no longer be examined"
 	case f.driver != driverCeph:
 		return "from OpenStack 2023.1, blocks of an incremental backup that were overwritten with zeros get their earlier data back"
@@ -100,18 +97,20 @@ func (f *restoreFacts) oneStepRisk() string {
 	}
 }
 
-// oneStepRisk says how the restore may corrupt the data of a volume because it has one step, or is "".
+// oneStepRisk returns how the data of v may be corrupt because it is restored in one step, or "" if there is no such
+// risk.
 func (c *creation) oneStepRisk(v block.Volume) string {
 	risk := c.facts.oneStepRisk()
-	outlivedBackup := isMarkedReturned(v) && !c.facts.backup.backup
+	outlivedBackup := isMarkedReturned(v) && !c.facts.backup.isBackup
 	if risk == "" || c.hasTwoSteps(v) || outlivedBackup {
 		return ""
 	}
 	return "unless Cinder restores into an existing volume, " + risk
 }
 
-// planRestore completes the request for a volume that gets the data of a backup, and returns the size that they need.
-// It chooses two steps unless they are impossible, or the StorageClass has sparseRestore and that is safe.
+// planRestore completes the request for a volume that is restored from a backup, and returns the minimum size for the
+// backup's data. It chooses two steps, unless they are impossible, or the StorageClass sets sparseRestore and one step
+// is safe.
 func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *block.VolumeRequest) (sizeGiB int64, err error) {
 	f, err := c.p.readRestoreFacts(ctx, backup)
 	if err != nil {
@@ -138,15 +137,15 @@ func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *
 	sizeGiB = backup.sizeGiB
 	// The image of an encrypted volume is larger than the volume by its LUKS header, and the Ceph driver copies only as many
 	// bytes as the target's size. It has done the same when it created a backup from a snapshot.
-	if f.encrypted && backup.stored.SnapshotID == "" {
+	if f.encrypted && backup.cinderBackup.SnapshotID == "" {
 		sizeGiB++
 	}
 	return sizeGiB, c.checkBeforeRestore(ctx, block.Volume{Description: request.Description, SizeGiB: max(request.SizeGiB, sizeGiB)})
 }
 
-// isEncrypted reports whether a backup or, if it still exists, its volume shows encryption.
+// isEncrypted reports whether a backup has an encryption key, or its volume still exists and is encrypted.
 func (p *project) isEncrypted(ctx context.Context, backup volumeCopy) (bool, error) {
-	if backup.stored.HasKey {
+	if backup.cinderBackup.HasKey {
 		return true, nil
 	}
 	v, err := p.volume(ctx, backup.volumeID)

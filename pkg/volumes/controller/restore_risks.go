@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,7 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/advice"
 	"underlay/internal/cloud"
+	"underlay/internal/telemetry"
 	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
@@ -18,7 +21,7 @@ import (
 // Cinder reports no error for some restores whose result is wrong. The driver refuses such a restore unless an annotation
 // of the PVC accepts the risk, because the backup may be the user's only copy of the data.
 
-// consent is an annotation of a PVC that accepts a kind of risk if it is "true".
+// consent is the name of a PVC annotation with which the user accepts one kind of risk, by setting it to "true".
 type consent string
 
 const (
@@ -31,13 +34,28 @@ type restoreRisk struct {
 	problem string
 	// remedy says how to get the data without the risk, or is "".
 	remedy string
-	// acceptedBy is "" if the StorageClass accepts the risk.
+	// acceptedBy is the annotation that accepts the risk. It is "" if the StorageClass has already accepted it.
 	acceptedBy consent
+}
+
+// event returns the Warning for a volume that has the risk. A risk that the StorageClass accepts applies to all its restores,
+// so it does not show that this one is wrong.
+func (r restoreRisk) event() telemetry.Event {
+	e := eventRestoreUncertain
+	switch r.acceptedBy {
+	case allowInexact:
+	case allowUnencrypted:
+		e.Harm = telemetry.NoLoss
+	default:
+		e.Harm = telemetry.PossibleLoss
+	}
+	return e
 }
 
 const allowRestore = "add the access rule `" + restoreRule + "` to the driver's application credential, or ask your OpenStack administrator to allow backup:restore"
 
-// dataRisks returns why a volume, which may not exist yet, may have other data than were backed up.
+// dataRisks returns the reasons why the data in a restored volume may differ from those that were backed up. The volume
+// need not exist yet.
 func (c *creation) dataRisks(v block.Volume) []restoreRisk {
 	risks := slices.Clone(c.facts.risks)
 	if problem := c.oneStepRisk(v); problem != "" {
@@ -71,15 +89,15 @@ func (c *creation) checkAccepted(ctx context.Context, risks []restoreRisk) error
 	if len(risks) == 0 {
 		return nil
 	}
-	settings, _, unread := c.readClaim(ctx)
-	if unread != nil && !isAnyOf(unread, cloud.ErrNotFound, cloud.ErrDenied) {
-		return readError(ctx, "read the annotations of the PVC", unread)
+	settings, _, readErr := c.readClaim(ctx)
+	if readErr != nil && !isAnyOf(readErr, cloud.ErrNotFound, cloud.ErrDenied) {
+		return readError(ctx, "read the annotations of the PVC", readErr)
 	}
 	risks = slices.DeleteFunc(risks, func(r restoreRisk) bool { return slices.Contains(settings.consents, r.acceptedBy) })
 	if len(risks) == 0 {
 		return nil
 	}
-	// The message has all that the annotation would accept.
+	// The message lists every risk that setting this annotation would accept.
 	first := risks[0]
 	var problems []string
 	for _, r := range risks {
@@ -87,31 +105,30 @@ func (c *creation) checkAccepted(ctx context.Context, risks []restoreRisk) error
 			problems = append(problems, r.problem)
 		}
 	}
-	remedy := "to accept this, " + c.howToConsent(first.acceptedBy, unread)
-	if first.remedy != "" {
-		remedy = first.remedy + "; or, " + remedy
-	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "the restore of backup %s is refused: %s", c.facts.backup.id, strings.Join(problems, "; ")),
-		verdict.Remedy{Text: remedy})
+		c.riskRemedy(first, readErr))
 }
 
-// howToConsent returns the steps that set an annotation where the driver reads it. unread is the error of readClaim.
-func (c *creation) howToConsent(annotation consent, unread error) string {
-	claim := c.claim()
+// riskRemedy says how to avoid a risk, and how to accept it with an annotation that the driver can read. readErr is the
+// error from readClaim.
+func (c *creation) riskRemedy(risk restoreRisk, readErr error) verdict.Remedy {
+	r, claim := verdict.Remedy{Text: cmp.Or(risk.remedy, "restore another backup")}, c.claim()
 	if claim.Name == "" {
-		return "run csi-provisioner with --extra-create-metadata, and annotate the PVC with " + string(annotation) + "=true"
+		r.Text += "; or, to accept this, run csi-provisioner with --extra-create-metadata, and annotate the PVC with " + string(risk.acceptedBy) + "=true"
+		return r
 	}
-	step := "run `" + string(text.Commandf("kubectl annotate pvc -n %s %s %s=true --overwrite", claim.Namespace, claim.Name, annotation)) + "`"
-	if errors.Is(unread, cloud.ErrDenied) {
-		return "allow the driver to get PVCs from the API server, and " + step
+	accept := advice.Resets(text.Commandf("kubectl annotate pvc -n %s %s %s=true --overwrite", claim.Namespace, claim.Name, risk.acceptedBy),
+		"the PVC is restored despite this risk", "docs/how-to/back-up-volumes.md#when-a-restore-is-refused").Requires("# or, to accept this")
+	if errors.Is(readErr, cloud.ErrDenied) {
+		accept = accept.Requires("# allow the driver to get PVCs from the API server")
 	}
-	return step
+	return r.WithRepair(accept)
 }
 
 // warnOfRisks records an event for each risk of a volume that is about to be returned.
 func (c *creation) warnOfRisks(ctx context.Context, v block.Volume, risks []restoreRisk) {
 	for _, r := range risks {
-		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventRestoreUncertain, r.problem,
+		c.s.recordEvent(ctx, claimSubject(c.request.metadata), r.event(), r.problem,
 			"Check volume "+v.ID+", which was restored from backup "+c.facts.backup.id+": "+r.problem)
 	}
 }

@@ -24,7 +24,7 @@ type copyRequest struct {
 	zone string
 	// incremental is true if the backup should be based on the latest one of the volume.
 	incremental bool
-	// temporaryVolume is true if the backup should have a temporary volume with every backup driver.
+	// temporaryVolume is true if the backup should be created from a temporary volume regardless of the backup driver.
 	temporaryVolume bool
 	// maxIncrementals is how many incremental backups follow a full one at most.
 	maxIncrementals int
@@ -63,7 +63,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 		maxIncrementals: defaultMaxIncrementals,
 	}}
 	unknown, err := snapshotClass.read(r.GetParameters(), &c.copyRequest)
-	if err := cmp.Or(s.checkUnknown(ctx, c.subject(), unknown, c.mayLack), err); err != nil {
+	if err := cmp.Or(s.checkUnknown(ctx, c.subject(), unknown, c.isEssential), err); err != nil {
 		return nil, err
 	}
 	ctx, p, done, err := s.begin(ctx, r.GetSecrets(), "the snapshot name "+c.name)
@@ -91,7 +91,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 	if c.regional {
 		answer.AccessibleTopology = s.regionalTopology(r.GetAccessibilityRequirements().GetRequisite())
 	}
-	if taken.backup {
+	if taken.isBackup {
 		p.reportedBackups.Store(taken.id, true)
 	}
 	return &csi.CreateSnapshotResponse{Snapshot: answer}, nil
@@ -99,7 +99,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 
 func (c *copyOperation) subject() Subject { return copySubject(c.name, c.metadata) }
 
-// snapshot repeats until the snapshot is ready or has failed.
+// snapshot looks up the snapshot and takes the next step, until it is ready or has failed.
 func (c *copyOperation) snapshot(ctx context.Context) (volumeCopy, error) {
 	c.question = verdict.CreateSnapshot
 	if err := c.p.writes.wait(ctx, "take snapshot "+c.name); err != nil {
@@ -125,7 +125,7 @@ func (c *copyOperation) snapshot(ctx context.Context) (volumeCopy, error) {
 	}
 }
 
-// decide returns the verdict on a snapshot or backup of the name.
+// decide returns the verdict for the requested snapshot or backup if it has this status.
 func (c *copyOperation) decide(s block.SnapshotStatus) verdict.Verdict {
 	return verdict.Decide(c.question, verdict.Facts{Status: string(s)})
 }
@@ -163,8 +163,9 @@ func (c *copyOperation) choose(all []volumeCopy) (volumeCopy, []volumeCopy, erro
 	return all[0], all[1:], nil
 }
 
-// step executes the verdict on a snapshot or backup. It reports whether the operation is complete.
-func (c *copyOperation) step(ctx context.Context, taken volumeCopy, duplicates []volumeCopy, ask func(context.Context) error) (bool, error) {
+// step carries out the verdict on a snapshot or backup, and calls create if it does not exist yet. It reports whether
+// the operation is complete.
+func (c *copyOperation) step(ctx context.Context, taken volumeCopy, duplicates []volumeCopy, create func(context.Context) error) (bool, error) {
 	rule := c.decide(taken.status)
 	switch rule.Action {
 	case verdict.Done:
@@ -183,7 +184,7 @@ func (c *copyOperation) step(ctx context.Context, taken volumeCopy, duplicates [
 		if c.requested {
 			return false, aborted("snapshot %s was deleted by another client while it was being taken", c.name)
 		}
-		return false, ask(ctx)
+		return false, create(ctx)
 	case verdict.Wait:
 		return false, c.wait(ctx, taken)
 	case verdict.Clear:
@@ -271,13 +272,13 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 	if err != nil {
 		return nil, err
 	}
-	if kept && !c.stored.NeverScheduled() { // the new cluster has no VolumeSnapshot that would finish the backup
+	if kept && !c.cinderBackup.NeverScheduled() { // the new cluster has no VolumeSnapshot that would finish the backup
 		if err := s.report(ctx, deleteOperation(c), p.deleteBackupSource(ctx, c)); err != nil {
 			return nil, err
 		}
 		return &csi.DeleteSnapshotResponse{}, nil
 	}
-	if !c.backup && c.status != block.SnapshotGone {
+	if !c.isBackup && c.status != block.SnapshotGone {
 		p.deletedSnapshots.add(c.id)
 	}
 	if err := s.report(ctx, deleteOperation(c), s.deleteRequested(ctx, p, c)); err != nil {
@@ -294,10 +295,10 @@ func deleteOperation(c volumeCopy) operation {
 
 // deleteRequested deletes the snapshot or backup of a DeleteSnapshot call.
 func (s *Service) deleteRequested(ctx context.Context, p *project, c volumeCopy) error {
-	if c.stored.NeverScheduled() {
+	if c.cinderBackup.NeverScheduled() {
 		return s.deleteUnscheduled(ctx, p, c)
 	}
-	if c.backup {
+	if c.isBackup {
 		p.deleteEmptyBackups(ctx, c.volumeID)
 	}
 	return p.deleteWithSource(ctx, c)

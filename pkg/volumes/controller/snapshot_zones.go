@@ -17,7 +17,7 @@ import (
 // whatever the request says (cinder.conf, cloned_volume_same_az), and most backends cannot do
 // otherwise. A backup can be restored in every zone.
 //
-// Cinder shows the zone of a volume, but in no microversion that of a snapshot
+// Cinder reports the zone of a volume, but in no microversion that of a snapshot
 // (cinder/api/v3/views/snapshots.py), so the volume is read. The zone does not change while the
 // snapshot exists, since Cinder does not move a volume with snapshots (cinder/volume/api.py,
 // migrate_volume; cinder/volume/manager.py, retype).
@@ -58,7 +58,7 @@ func (c *zoneCache) put(id, zone string) {
 func (p *project) fillZones(ctx context.Context, all []volumeCopy) error {
 	unknown := map[string]bool{}
 	for i, c := range all {
-		if c.backup {
+		if c.isBackup {
 			continue
 		}
 		if all[i].zone = p.snapshotZones.get(c.id); all[i].zone == "" {
@@ -70,7 +70,7 @@ func (p *project) fillZones(ctx context.Context, all []volumeCopy) error {
 		return err
 	}
 	for i, c := range all {
-		if zone := zones[c.volumeID]; zone != "" && !c.backup {
+		if zone := zones[c.volumeID]; zone != "" && !c.isBackup {
 			all[i].zone = zone
 			p.snapshotZones.put(c.id, zone)
 		}
@@ -107,7 +107,7 @@ func (p *project) zonesOf(ctx context.Context, volumes map[string]bool) (map[str
 	}
 }
 
-// describeCopies returns snapshots and backups as CSI describes them, with their topology.
+// describeCopies returns snapshots and backups in the form of CSI responses, with their topology.
 func (s *Service) describeCopies(ctx context.Context, p *project, all ...volumeCopy) ([]*csi.Snapshot, error) {
 	if s.usesCinderZones() {
 		if err := p.fillZones(ctx, all); err != nil {
@@ -123,7 +123,7 @@ func (s *Service) describeCopies(ctx context.Context, p *project, all ...volumeC
 	return out, nil
 }
 
-// describeCopy is describeCopies for one.
+// describeCopy returns one snapshot or backup in the form of a CSI response, with its topology.
 func (s *Service) describeCopy(ctx context.Context, p *project, c volumeCopy) (*csi.Snapshot, error) {
 	all, err := s.describeCopies(ctx, p, c)
 	if err != nil {

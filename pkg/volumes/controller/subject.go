@@ -27,14 +27,13 @@ type Object struct {
 	Namespace, Name string
 }
 
-// Subject is what an event is about. Requests name objects of the cloud, so it has only hints at
-// those of Kubernetes, which may be missing or outdated.
+// Subject identifies the Kubernetes object that an event is about. CSI requests name objects of the cloud, so a Subject
+// has only hints for finding the Kubernetes object, which may be missing or outdated.
 type Subject struct {
-	// VolumeID is the ID of the volume, if it may have a PersistentVolume. The event then belongs on
-	// the claim that is bound to it, or on the PersistentVolume if there is none.
-	// PersistentVolume is its likely name.
+	// VolumeID is the ID of the volume, if it may have a PersistentVolume. The event is then recorded on the bound PVC,
+	// or on the PersistentVolume if it is not bound. PersistentVolume is the likely name of that PersistentVolume.
 	VolumeID, PersistentVolume string
-	// Objects are tried otherwise, in this order.
+	// Objects are tried in this order if no PersistentVolume is found.
 	Objects []Object
 }
 
@@ -65,7 +64,7 @@ func named(objects ...Object) []Object {
 	return slices.DeleteFunc(objects, func(o Object) bool { return o.Name == "" })
 }
 
-// claimSubject returns the claim that the metadata of a volume name.
+// claimSubject returns the subject for the PVC that is named in the metadata of a volume.
 func claimSubject(metadata map[string]string) Subject {
 	return Subject{Objects: named(Object{KindClaim, metadata[claimNamespace], metadata[claimName]})}
 }

@@ -9,8 +9,9 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// unfinishedDetachLifetime outlasts Nova's attempts and the longest pause of external-attacher. An older record could
-// be about a volume that another replica of the driver has published since.
+// unfinishedDetachLifetime is how long a detach request is remembered. It is longer than Nova's attempts plus the
+// longest backoff of external-attacher. An older record is ignored, because another replica of the driver may have
+// published the volume since.
 const unfinishedDetachLifetime = 15 * time.Minute
 
 // unfinishedDetaches records detach requests that Nova has accepted. With its defaults Nova gives up on a guest after
@@ -18,7 +19,7 @@ const unfinishedDetachLifetime = 15 * time.Minute
 // has the request, and ejects the disk as soon as it runs. The zero value is ready to use; nothing survives a restart.
 type unfinishedDetaches struct {
 	mu sync.Mutex
-	// requests is keyed by the ID of the attachment, which ends with a detachment that succeeds.
+	// requests is keyed by the ID of the attachment. That ID is never seen again after a successful detachment.
 	requests map[string]detachRequest
 }
 
@@ -49,7 +50,8 @@ func (u *unfinishedDetaches) has(a block.Attachment) bool {
 	return u.requests[a.ID].current()
 }
 
-// gaveUp notes that Nova no longer works on the attachment. It reports true once for each request.
+// gaveUp records that Nova has stopped trying to detach the attachment. It returns true only the first time for each
+// detach request.
 func (u *unfinishedDetaches) gaveUp(a block.Attachment) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -69,7 +71,7 @@ func (a *attachOperation) finishDetach(ctx context.Context, v block.Volume) (blo
 	if !a.p.unfinishedDetaches.has(here) {
 		return v, nil
 	}
-	a.p.unfinishedDetaches.gaveUp(here) // so that this call asks again
+	a.p.unfinishedDetaches.gaveUp(here) // so that this call sends a new detach request
 	detach := &detachOperation{s: a.s, p: a.p, node: a.node}
 	if err := detach.run(ctx, v); err != nil {
 		return v, abortedBy(err, "the earlier detachment of volume %s from server %s has to finish first", v.ID, a.node)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+
+	"underlay/pkg/volumes/block"
 )
 
 // withStalledGuest runs a test with a volume whose guest does not run. detach is one call of external-attacher.
@@ -39,7 +41,7 @@ func TestDetach_NovaGivesUpAfterTheCall(t *testing.T) {
 					t.Fatalf("after %s: got %v, want the guest named", pause, err)
 				}
 			}
-			p.wantEvent("VolumeHeld", "openstack server reboot --hard")
+			p.wantEvent("VolumeHeld", string(block.ManualHeld))
 			w.cloud.SetGuestStalled(w.nodes[0], false)
 			p.detach(volume, w.nodes[0])
 			w.want(volume, "available")

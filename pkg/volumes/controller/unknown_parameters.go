@@ -12,12 +12,12 @@ import (
 	"underlay/pkg/config"
 )
 
-// unknownParameters are the names in one object that mean nothing to the driver or the sidecars.
+// unknownParameters are the parameters of one object that neither the driver nor the sidecars know.
 type unknownParameters struct {
 	// on is the kind of the object, as in Parameter.On.
 	on    string
 	names []string
-	// values has those of all parameters of the object.
+	// values has the values of all parameters of the object, including the known ones.
 	values map[string]string
 }
 
@@ -79,8 +79,9 @@ func (s *Service) checkUnknown(ctx context.Context, subject Subject, u unknownPa
 	return nil
 }
 
-// mayLack reports whether an unknown parameter may mean a volume type or encryption that the request does not have.
-func (c *createRequest) mayLack(name, value string) bool {
+// isEssential reports whether an unknown parameter may be intended to set a volume type or encryption that the request
+// would otherwise lack.
+func (c *createRequest) isEssential(name, value string) bool {
 	words := config.SplitName(lastSegment(name))
 	ofVolume := words.Have("type") && words.Have("volume", "vol", "disk", "storage", "cinder", "backend")
 	mistyped := len(normalForm(lastSegment(name))) < len("fsType") && resembles(name, "type")
@@ -93,8 +94,9 @@ func (c *createRequest) mayLack(name, value string) bool {
 	return encrypts && c.encryptedBy == ""
 }
 
-// mayLack reports whether an unknown parameter may mean a backup, and the request is for a snapshot.
-func (c *copyRequest) mayLack(name, value string) bool {
+// isEssential reports whether an unknown parameter may be intended to request a backup, while the request would otherwise
+// create a snapshot.
+func (c *copyRequest) isEssential(name, value string) bool {
 	return !c.isBackup && mayMeanBackup(name, value)
 }
 
@@ -108,8 +110,8 @@ func resembles(name string, known ...string) bool {
 	return config.Misspelled(form, lists.Map(known, normalForm)) != ""
 }
 
-// notParameters has the advice for names that no parameter replaces, by their normal form.
-var notParameters = []struct {
+// nonParameters has the advice for settings that are not made with a parameter at all. The names are in normalForm.
+var nonParameters = []struct {
 	names  []string
 	advice string
 }{
@@ -129,7 +131,7 @@ func suggest(on, name string) string {
 	spellings := map[string]string{} // the declared names by the normal forms of names and synonyms
 	var own []string
 	for _, p := range Parameters {
-		if p.On != on || p.unadvised {
+		if p.On != on || p.neverSuggested {
 			continue
 		}
 		own = append(own, p.Name)
@@ -147,11 +149,11 @@ func suggest(on, name string) string {
 		if meant := spellings[form]; meant != "" {
 			return fmt.Sprintf("did you mean %q?", meant)
 		}
-		if advice := belongsElsewhere(form); advice != "" {
+		if advice := misplacedSettingAdvice(form); advice != "" {
 			return advice
 		}
 	}
-	// Short synonyms are near to too many words.
+	// Short synonyms are left out of the search for typos, because they resemble too many words.
 	maps.DeleteFunc(spellings, func(form, meant string) bool { return len(form) < 6 && form != normalForm(meant) })
 	for _, form := range slices.Backward(forms) {
 		if near := config.Nearest(form, slices.Sorted(maps.Keys(spellings))); near != "" {
@@ -161,15 +163,15 @@ func suggest(on, name string) string {
 	return "the valid parameters are " + strings.Join(own, ", ")
 }
 
-// belongsElsewhere returns where the setting with this normal form is made, or "".
-func belongsElsewhere(form string) string {
-	for _, not := range notParameters {
+// misplacedSettingAdvice returns advice on where a setting belongs, or "". form is its name in normalForm.
+func misplacedSettingAdvice(form string) string {
+	for _, not := range nonParameters {
 		if slices.Contains(not.names, form) {
 			return not.advice
 		}
 	}
 	for _, p := range Parameters {
-		if !p.unadvised && form == normalForm(p.Name) {
+		if !p.neverSuggested && form == normalForm(p.Name) {
 			return "it belongs in a " + p.On
 		}
 	}

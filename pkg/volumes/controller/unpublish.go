@@ -42,7 +42,7 @@ func (s *Service) ControllerUnpublishVolume(ctx context.Context, r *csi.Controll
 	}
 	from := []string{r.GetNodeId()}
 	if r.GetNodeId() == "" {
-		if from, err = p.holders(ctx, v); err != nil {
+		if from, err = p.attachedOrAttachingServers(ctx, v); err != nil {
 			return nil, err
 		}
 	}
@@ -66,6 +66,7 @@ func (s *Service) detachFrom(ctx context.Context, p *project, v block.Volume, no
 	}
 	defer unlock()
 	defer p.detachQueues.join(node)()
+	defer s.attachments.set(v.ID, node, attachmentReleased)
 	p.refusedRequests.forget(attachKey(v.ID, node))
 	op := operation{"ControllerUnpublishVolume", "detach " + v.ID + " from " + node, eventHeld, volumeSubject(v)}
 	return s.report(ctx, op, (&detachOperation{s: s, p: p, node: node}).run(ctx, v))
@@ -85,7 +86,7 @@ type detachOperation struct {
 	// read it, which it does once.
 	server        block.Server
 	serverChecked bool
-	// pendingSince is since when only Nova shows the attachment, or zero.
+	// pendingSince is when this call first saw that only Nova has the attachment, or zero.
 	pendingSince time.Time
 	// pause is the time before the next read.
 	pause time.Duration
@@ -112,7 +113,7 @@ func (d *detachOperation) run(ctx context.Context, v block.Volume) error {
 		if err != nil {
 			return err
 		}
-		if facts.Attachment == verdict.Pending || facts.Attachment == verdict.AttachRequested {
+		if facts.Attachment == verdict.OnlyInNova || facts.Attachment == verdict.AttachRequested {
 			v, err = d.pauseAndRead(ctx, v)
 		} else {
 			v, err = d.wait(ctx, v)
@@ -123,24 +124,24 @@ func (d *detachOperation) run(ctx context.Context, v block.Volume) error {
 	}
 }
 
-// explainTimeout returns the error of a read or a wait. If only Nova shows the attachment, it says
-// that, whichever of them the deadline has ended.
+// explainTimeout returns the error for a read or a wait that has failed. If the deadline passed while only Nova had the
+// attachment, the error says so.
 func (d *detachOperation) explainTimeout(ctx context.Context, v block.Volume, err error) error {
 	if d.pendingSince.IsZero() {
 		return err
 	}
-	return mappingError(ctx, v, d.node, d.pendingSince, err)
+	return onlyInNovaError(ctx, v, d.node, d.pendingSince, err)
 }
 
 // serverState reads the server and returns its state.
-func (d *detachOperation) serverState(ctx context.Context) (state verdict.Server, err error) {
+func (d *detachOperation) serverState(ctx context.Context) (state verdict.ServerState, err error) {
 	d.server, err = d.p.server(ctx, d.node)
-	return verdict.Classify(d.server), err
+	return verdict.ServerStateOf(d.server), err
 }
 
-// observe returns where the volume is. If Cinder shows no attachment to the server, it also asks
-// Nova: Cinder does not show one that is starting, and Nova drops one a moment later than Cinder.
-// An attach request whose response was lost may not show in either yet.
+// observe returns the facts about the volume's attachment to the server. If Cinder reports none, it also checks Nova,
+// because Cinder does not report an attachment that is just starting, and Nova removes an attachment a moment later
+// than Cinder. An attach request whose response was lost may not be visible in either service yet.
 func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.Facts, error) {
 	facts := verdict.Facts{Status: string(v.Status), Attachment: verdict.NotAttached}
 	if _, here := v.AttachedTo(d.node); here {
@@ -156,7 +157,7 @@ func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.
 	case err != nil:
 		return facts, err
 	case known:
-		facts.Attachment, d.pendingSince = verdict.Pending, cmp.Or(d.pendingSince, time.Now())
+		facts.Attachment, d.pendingSince = verdict.OnlyInNova, cmp.Or(d.pendingSince, time.Now())
 		d.p.ambiguousAttaches.remove(v.ID, d.node)
 	case slices.Contains(d.p.ambiguousAttaches.servers(v.ID), d.node):
 		facts.Attachment = verdict.AttachRequested
@@ -170,7 +171,8 @@ func (d *detachOperation) observe(ctx context.Context, v block.Volume) (verdict.
 	return facts, err
 }
 
-// detach sends the DELETE. If Nova has given up on an earlier one, it says so, and leaves the next to the next call.
+// detach sends the detach request to Nova. If Nova has abandoned an earlier request, it returns that as an error
+// instead, and the next call sends a new request.
 func (d *detachOperation) detach(ctx context.Context, v block.Volume) error {
 	here, _ := v.AttachedTo(d.node)
 	if gaveUp := d.p.unfinishedDetaches.gaveUp(here); gaveUp || d.requested {
@@ -198,29 +200,29 @@ func (d *detachOperation) detach(ctx context.Context, v block.Volume) error {
 	}
 }
 
-// detachNotFound handles a 404 for the detachment: the server is gone or does not have the volume.
-// It checks that before it relies on it.
+// detachNotFound handles a 404 for the detach request, which means that the server was deleted or does not have the
+// volume. It confirms that with Nova before it removes Cinder's attachment.
 func (d *detachOperation) detachNotFound(ctx context.Context, v block.Volume) error {
 	known, err := d.p.attachedInNova(ctx, d.node, v.ID)
 	if err != nil {
 		return err
 	}
 	if known {
-		return withRemedy(aborted("Nova lists volume %s as attached to server %s, but returns 404 for the detach request", v.ID, d.node), verdict.OfMapping(v, d.node))
+		return withRemedy(aborted("Nova lists volume %s as attached to server %s, but returns 404 for the detach request", v.ID, d.node), verdict.OfAttachmentOnlyInNova(v, d.node))
 	}
-	rule := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: string(v.Status), Attachment: verdict.Stale})
+	rule := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: string(v.Status), Attachment: verdict.OnlyInCinder})
 	if rule.Action != verdict.Clear {
 		return volumeRefusal(rule, v, "")
 	}
 	return d.removeOrphan(ctx, v)
 }
 
-// removeOrphan removes the attachment to this server from Cinder, which Nova does not know.
+// removeOrphan deletes Cinder's attachment to this server, after Nova was found not to have it.
 func (d *detachOperation) removeOrphan(ctx context.Context, v block.Volume) error {
 	here, _ := v.AttachedTo(d.node)
 	if d.cleared {
 		return withRemedy(aborted("the attachment of volume %s to server %s, which no longer exists in Nova, still exists after it was deleted", v.ID, d.node),
-			verdict.OrphanStays(v.ID, here.ID))
+			verdict.OrphanNotDeleted(v.ID, here.ID))
 	}
 	d.cleared = true
 	return d.s.deleteOrphans(ctx, d.p, v, []block.Attachment{here})
@@ -231,7 +233,7 @@ func (d *detachOperation) explainBusy(ctx context.Context, v block.Volume, cause
 	if d.server, err = d.p.serverAfterRefusal(ctx, d.node, cause); err != nil {
 		return err
 	}
-	state := verdict.Classify(d.server)
+	state := verdict.ServerStateOf(d.server)
 	rule := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: string(v.Status), Attachment: verdict.AttachedHere, Server: state})
 	switch rule.Action {
 	case verdict.Refuse:
@@ -296,21 +298,21 @@ func (d *detachOperation) pauseAndRead(ctx context.Context, v block.Volume) (blo
 
 func (d *detachOperation) refuse(rule verdict.Verdict, v block.Volume) error {
 	detail := "server " + d.node
-	if state := verdict.Classify(d.server); state != verdict.ServerUnchecked {
+	if state := verdict.ServerStateOf(d.server); state != verdict.ServerUnchecked {
 		detail += " is " + string(state)
 	}
 	return withRemedy(refusalError(rule, "volume "+v.ID, string(v.Status), detail), d.remedy(v))
 }
 
-// remedy returns the way out of a refusal. Nova detaches only from a server that is unlocked and
-// idle, and only a volume that is in-use.
+// remedy returns the remedy for a refused detachment. Nova detaches only from a server that is unlocked and idle, and
+// only a volume that is in-use.
 func (d *detachOperation) remedy(v block.Volume) verdict.Remedy {
 	_, here := v.AttachedTo(d.node)
-	switch r := verdict.OfServer(d.server); {
+	switch r := verdict.OfServer(d.server, v); {
 	case r.Text != "":
 		return r
 	case !here:
-		return verdict.OfMapping(v, d.node)
+		return verdict.OfAttachmentOnlyInNova(v, d.node)
 	case v.Status == block.StatusInUse:
 		return verdict.DetachRefused(d.node, v.ID)
 	default:

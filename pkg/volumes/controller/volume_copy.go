@@ -19,16 +19,17 @@ import (
 // metadataTemporary marks a Cinder snapshot that exists only until the backup of the same name is created from it.
 const metadataTemporary = "cinder.csi.openstack.org/backup-source"
 
-// volumeCopy is a snapshot in terms of CSI: a snapshot or a backup in Cinder.
+// volumeCopy is a CSI snapshot, which in Cinder is either a snapshot or a backup.
 type volumeCopy struct {
 	id, name, volumeID string
-	// backup is true for a backup, false for a snapshot.
-	backup bool
-	// stored is the backup as Cinder has it. Its VolumeID may be that of a temporary volume, while volumeID never is.
-	stored  block.Backup
-	status  block.SnapshotStatus
-	sizeGiB int64
-	created time.Time
+	// isBackup is true for a backup, and false for a snapshot.
+	isBackup bool
+	// cinderBackup is the backup as Cinder reports it, or the zero value for a snapshot. Its VolumeID may be that of a
+	// temporary volume, while volumeID never is.
+	cinderBackup block.Backup
+	status       block.SnapshotStatus
+	sizeGiB      int64
+	created      time.Time
 	// zone is that of the volume, set by fillZones, or "".
 	zone string
 	// group is the ID of the group snapshot that a snapshot belongs to, or "".
@@ -36,7 +37,7 @@ type volumeCopy struct {
 	metadata map[string]string
 	// reason is why a backup failed, if Cinder says so.
 	reason string
-	// remedy is the way out of the status.
+	// remedy is the advice in case the object stays in its status.
 	remedy verdict.Remedy
 }
 
@@ -45,17 +46,17 @@ func copyOfSnapshot(s block.Snapshot) volumeCopy {
 }
 
 func copyOfBackup(b block.Backup) volumeCopy {
-	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.SourceVolumeID(), backup: true, stored: b, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, remedy: verdict.OfBackup(b)}
+	return volumeCopy{id: b.ID, name: b.Name, volumeID: b.SourceVolumeID(), isBackup: true, cinderBackup: b, status: b.Status, sizeGiB: b.SizeGiB, created: b.CreatedAt, metadata: b.Metadata, reason: b.FailReason, remedy: verdict.OfBackup(b)}
 }
 
 func (c volumeCopy) kind() string {
-	if c.backup {
+	if c.isBackup {
 		return "backup"
 	}
 	return "snapshot"
 }
 
-// refusal is refusalError for a snapshot or backup, with the way out of its status.
+// refusal is like refusalError, and adds the remedy for the status of the snapshot or backup.
 func (c volumeCopy) refusal(rule verdict.Verdict, detail string) error {
 	refusal := refusalError(rule, c.kind()+" "+c.id, string(c.status), detail)
 	if rule.Code == codes.NotFound {
@@ -64,7 +65,7 @@ func (c volumeCopy) refusal(rule verdict.Verdict, detail string) error {
 	return withRemedy(refusal, c.remedy)
 }
 
-// describe returns the snapshot as CSI describes it, without its topology.
+// describe returns the snapshot in the form of CSI responses, without its topology.
 func (c volumeCopy) describe() *csi.Snapshot {
 	return &csi.Snapshot{
 		SnapshotId: c.id, SourceVolumeId: c.volumeID, SizeBytes: c.sizeGiB * gib, CreationTime: timestamppb.New(c.created),
@@ -72,8 +73,8 @@ func (c volumeCopy) describe() *csi.Snapshot {
 	}
 }
 
-// volumeCopy returns a snapshot or a backup by ID. One that does not exist has SnapshotGone; Cinder
-// must have confirmed that for both, unless the ID cannot be that of a backup.
+// volumeCopy reads a snapshot or a backup by ID. The status is SnapshotGone only if Cinder has confirmed that there is
+// no such snapshot, and a backup with this ID is ruled out too.
 func (p *project) volumeCopy(ctx context.Context, id string) (volumeCopy, error) {
 	s, err := p.Snapshot(ctx, id)
 	if err == nil {
@@ -99,7 +100,7 @@ func (p *project) volumeCopy(ctx context.Context, id string) (volumeCopy, error)
 	}
 }
 
-// hasNoBackups reports whether the quota shows that the project has no backups. That needs no right to read them.
+// hasNoBackups reports whether the quota shows that the project has no backups. That needs no permission to read them.
 func (p *project) hasNoBackups(ctx context.Context) bool {
 	limits, err := p.Limits(ctx)
 	return err == nil && limits.UsedBackups == 0
@@ -109,7 +110,7 @@ func (p *project) hasNoBackups(ctx context.Context) bool {
 func (p *project) awaitCopy(ctx context.Context, c volumeCopy, settled func(block.SnapshotStatus) bool) (volumeCopy, error) {
 	var now volumeCopy
 	var err error
-	if c.backup {
+	if c.isBackup {
 		var b block.Backup
 		b, err = p.backups.await(ctx, c.id, func(b block.Backup) bool { return settled(b.Status) })
 		now = copyOfBackup(b)
@@ -159,7 +160,7 @@ func (p *project) deleteCopyAndWait(ctx context.Context, c volumeCopy) error {
 		case rule.Action == verdict.Done:
 			return nil
 		case rule.Action == verdict.Act && requested:
-			return p.explainKept(ctx, c)
+			return p.explainFailedDeletion(ctx, c)
 		case rule.Action == verdict.Act:
 			requested = true
 			if err := p.deleteCopy(ctx, c); err != nil {
@@ -175,10 +176,10 @@ func (p *project) deleteCopyAndWait(ctx context.Context, c volumeCopy) error {
 	}
 }
 
-// explainKept returns why a snapshot or backup has come back from its deletion.
-func (p *project) explainKept(ctx context.Context, c volumeCopy) error {
-	if !c.backup && c.status == block.SnapshotAvailable {
-		if err := p.keptForVolumes(ctx, c.kind(), c.id); err != nil {
+// explainFailedDeletion returns the error for a snapshot or backup that still exists after Cinder accepted its deletion.
+func (p *project) explainFailedDeletion(ctx context.Context, c volumeCopy) error {
+	if !c.isBackup && c.status == block.SnapshotAvailable {
+		if err := p.dependentVolumesError(ctx, c.kind(), c.id); err != nil {
 			return err
 		}
 	}
@@ -189,14 +190,14 @@ func (p *project) explainKept(ctx context.Context, c volumeCopy) error {
 // deleteCopy sends the DELETE for a snapshot or backup.
 func (p *project) deleteCopy(ctx context.Context, c volumeCopy) error {
 	remove := p.DeleteSnapshot
-	if c.backup {
+	if c.isBackup {
 		remove = p.DeleteBackup
-		unlock, err := p.lockBackupsOf(ctx, c.stored.VolumeID)
+		unlock, err := p.lockBackupsOf(ctx, c.cinderBackup.VolumeID)
 		if err != nil {
 			return err
 		}
 		defer unlock()
-		if err := p.checkErasesNoOther(ctx, c); err != nil {
+		if err := p.checkErasesNoOtherBackup(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -206,20 +207,20 @@ func (p *project) deleteCopy(ctx context.Context, c volumeCopy) error {
 		return nil
 	case isAnyOf(err, cloud.ErrBusy, cloud.ErrInvalid):
 		// A repeated DELETE is refused if the first one, whose response was lost, is in progress.
-		now, unread := p.volumeCopy(ctx, c.id)
-		if unread != nil {
-			return unread
+		now, readErr := p.volumeCopy(ctx, c.id)
+		if readErr != nil {
+			return readErr
 		}
 		if verdict.Decide(verdict.DeleteSnapshot, verdict.Facts{Status: string(now.status)}).Action != verdict.Act {
 			return nil
 		}
 		refusal := withRemedy(status.Errorf(codes.FailedPrecondition, "%s %s cannot be deleted while something else uses it: %v", c.kind(), c.id, err),
 			verdict.NotDeleted("volume "+c.kind(), c.id))
-		if c.backup {
-			return p.postponed.add(c, cmp.Or(p.keptForBackups(ctx, c, err), refusal))
+		if c.isBackup {
+			return p.postponed.add(c, cmp.Or(p.dependentBackupsError(ctx, c, err), refusal))
 		}
 		return refusal
-	case c.backup:
+	case c.isBackup:
 		return backupWriteError(ctx, "delete backup "+c.id, err)
 	default:
 		return writeError(ctx, "delete "+c.kind()+" "+c.id, err)

@@ -29,7 +29,7 @@ func (c *creation) volumeRequest(ctx context.Context) (block.VolumeRequest, erro
 	w := block.VolumeRequest{
 		Name: o.name, Description: "Created by " + block.DriverName, Type: o.volumeType, SizeGiB: max(o.sizes.minGiB, 1), Metadata: maps.Clone(o.metadata),
 	}
-	if o.encryptedBy != "" && c.p.plainTypes.recall(o.key()) {
+	if o.encryptedBy != "" && c.p.plainTypes.hasAndRenew(o.key()) {
 		return w, c.notEncrypted()
 	}
 	source, err := c.source(ctx, &w)
@@ -48,7 +48,7 @@ func (c *creation) volumeRequest(ctx context.Context) (block.VolumeRequest, erro
 	return w, c.setSchedulerHints(ctx, &w)
 }
 
-// volumeSource has the properties of the source that bind the new volume.
+// volumeSource has the minimum size and the zone that the source imposes on a new volume.
 type volumeSource struct {
 	sizeGiB int64
 	zone    string
@@ -77,14 +77,14 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 	if err := c.checkCopyEncrypted(ctx, snapshot); err != nil {
 		return volumeSource{}, err
 	}
-	if snapshot.backup {
+	if snapshot.isBackup {
 		sizeGiB, err := c.planRestore(ctx, snapshot, w)
 		return volumeSource{sizeGiB: sizeGiB}, err
 	}
 	w.SourceSnapshotID = snapshot.id
-	there := []volumeCopy{snapshot}
-	err = c.p.fillZones(ctx, there)
-	return volumeSource{snapshot.sizeGiB, there[0].zone}, err
+	copies := []volumeCopy{snapshot}
+	err = c.p.fillZones(ctx, copies)
+	return volumeSource{snapshot.sizeGiB, copies[0].zone}, err
 }
 
 // awaitReady reads a volume and calls awaitActionable.
@@ -129,7 +129,7 @@ func (c *creation) checkMultiattach(ctx context.Context) error {
 	if err != nil {
 		return readError(ctx, "read volume type "+c.request.volumeType, err)
 	}
-	if !t.Multiattach && t.ExtraSpecs != nil || c.p.singleAttachTypes.recall(c.request.key()) {
+	if !t.Multiattach && t.ExtraSpecs != nil || c.p.singleAttachTypes.hasAndRenew(c.request.key()) {
 		return notMultiattach(t.Name)
 	}
 	return nil // checked on the created volume, see compareType

@@ -7,13 +7,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
 )
 
 // usesCinderZones reports whether the topology of Kubernetes has Cinder's availability zones.
 func (s *Service) usesCinderZones() bool { return s.options.Topology && !s.options.IgnoreVolumeZone }
 
-// chooseZone returns the zone for the volume; "" lets Cinder choose.
+// chooseZone returns the zone to request for the volume, or "" to let Cinder choose.
 func (c *creation) chooseZone(ctx context.Context, sourceZone string) (string, error) {
 	wanted := c.allowedZones()
 	if c.s.options.IgnoreVolumeZone && len(wanted) == 0 {
@@ -25,28 +26,28 @@ func (c *creation) chooseZone(ctx context.Context, sourceZone string) (string, e
 	if len(wanted) == 0 {
 		return "", nil
 	}
-	there, err := c.p.Zones(ctx)
-	if err != nil || len(there) == 0 || c.request.zone != "" { // Cinder may replace it (see zoneFallsBack)
-		return wanted[0], nil //nolint:nilerr // Cinder checks the zone too; ours is only the better message
+	cinderZones, err := c.p.Zones(ctx)
+	if err != nil || len(cinderZones) == 0 || c.request.zone != "" { // Cinder may replace it (see zoneFallsBack)
+		return wanted[0], nil //nolint:nilerr // Cinder checks the zone too; this check only gives a better message
 	}
 	for _, segment := range wanted {
-		if zone := block.ZoneOf(segment, there); zone != "" {
+		if zone := block.ZoneOf(segment, cinderZones); zone != "" {
 			return zone, nil
 		}
 	}
-	return c.chooseRegionalZone(ctx, there)
+	return c.chooseRegionalZone(ctx, cinderZones)
 }
 
 // chooseRegionalZone returns the zone for a volume whose nodes are in none of Cinder's zones.
-func (c *creation) chooseRegionalZone(ctx context.Context, there []string) (string, error) {
-	regional, err := c.s.regionalZones(ctx, c.p, there, c.request.zones)
+func (c *creation) chooseRegionalZone(ctx context.Context, cinderZones []string) (string, error) {
+	regional, err := c.s.regionalZones(ctx, c.p, cinderZones, c.request.zones)
 	switch {
 	case err != nil:
 		return "", err
 	case len(regional) == 0:
 		return "", status.Errorf(codes.ResourceExhausted, "none of the zones %v exists in Cinder, whose zones are %v; if all zones reach the same storage, "+
-			"set ignore-volume-az in [BlockStorage]; if Nova lacks one of Cinder's zones, add the access rule GET /os-availability-zone for Nova to the credential", c.request.zones, there)
-	case len(regional) > 1 && len(regional) == len(there):
+			"set ignore-volume-az in [BlockStorage]; if Nova lacks one of Cinder's zones, add the access rule GET /os-availability-zone for Nova to the credential", c.request.zones, cinderZones)
+	case len(regional) > 1 && len(regional) == len(cinderZones):
 		return "", nil // Cinder knows its default zone, and the zones of the volume type
 	default:
 		return regional[0], nil
@@ -73,22 +74,23 @@ func (c *creation) isRegional(ctx context.Context, zone string) (bool, error) {
 
 // inZones reports whether a zone of Cinder is one of those that a request names.
 func inZones(zone string, wanted []string) bool {
-	return slices.Contains(wanted, zone) || slices.Contains(wanted, block.ZoneLabel(zone))
+	return slices.Contains(wanted, zone) || slices.Contains(wanted, cloud.VolumeZoneValue(zone))
 }
 
-// nearestZone returns Cinder's zone with the name of the preferred zone of Kubernetes, if there is
-// one and no other choice applies. All nodes can use the volume, and those of that zone best. It is
-// only a preference: the backends of the volume type may not serve the zone.
+// nearestZone chooses the zone with ignore-volume-az, where all nodes can use the volume. For a volume without a
+// source, it returns the first of Kubernetes' preferred zones that Cinder has too, because nodes there are closest to
+// the storage. Otherwise it returns "". The zone is only a preference, since the backends of the volume type may not
+// serve it.
 func (c *creation) nearestZone(ctx context.Context, sourceZone string) string {
 	if sourceZone != "" || len(c.request.zones) == 0 || c.anyZone {
 		return ""
 	}
-	there, err := c.p.Zones(ctx)
+	cinderZones, err := c.p.Zones(ctx)
 	if err != nil {
 		return ""
 	}
 	for _, segment := range c.request.zones {
-		if zone := block.ZoneOf(segment, there); zone != "" {
+		if zone := block.ZoneOf(segment, cinderZones); zone != "" {
 			c.preferredZone = zone
 			return zone
 		}

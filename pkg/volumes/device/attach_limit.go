@@ -17,28 +17,24 @@ const (
 	virtioBlkDisk = "vd"
 )
 
-// AttachLimit returns how many volumes of Pods can be attached to this machine at the same time. A
-// configured limit from 1 to 255 is returned as it is. Any other, such as the default of 256 that no
-// server reaches, leaves the answer to Capacity.
+// AttachLimit returns how many volumes of Pods can be attached to this machine at the same time. A configured limit
+// from 1 to 255 is returned unchanged. For any other value, such as the default of 256 that no server reaches, it
+// returns the Capacity.
 func (h Host) AttachLimit(configured int) int {
 	if configured >= minVolumes && configured < MaxVolumes {
 		return configured
 	}
-	return h.Capacity()
-}
-
-// Capacity returns how many disks the machine takes beside its own, at least 1. The volumes of Pods
-// must not change it, whatever their state: the scheduler subtracts them itself.
-//
-// Each virtio-blk disk needs a PCI slot, so a server takes far fewer than Nova would attach.
-// virtio-scsi disks share one slot.
-func (h Host) Capacity() int {
-	capacity, _ := h.ExplainCapacity()
+	capacity, _ := h.Capacity()
 	return capacity
 }
 
-// ExplainCapacity returns Capacity, and tells an operator what bounds it and how to raise it.
-func (h Host) ExplainCapacity() (capacity int, reason string) {
+// Capacity returns how many disks can be attached to the machine in addition to its own, at least 1. reason tells an
+// operator what limits the number and how to raise it. The volumes of Pods must not change the result, whatever their
+// state, because the scheduler subtracts them itself.
+//
+// Each virtio-blk disk needs a PCI slot, so a server supports far fewer than Nova would attach. virtio-scsi disks
+// share one slot.
+func (h Host) Capacity() (capacity int, reason string) {
 	disks := h.disks()
 	own := h.ownDisks(disks)
 	// The boot disk counts also if it was not recognized.
@@ -54,12 +50,12 @@ func (h Host) ExplainCapacity() (capacity int, reason string) {
 	return max(minVolumes, room), reason
 }
 
-// The reasons for a capacity.
+// Capacity returns these messages to explain what limits the number of attachable disks.
 const (
 	boundByNova  = "Nova attaches at most 256 disks to a server, its own included"
 	boundBySlots = "each virtio-blk disk needs a free PCI slot; for more volumes, " + useSCSI
 	boundByPorts = "each virtio-blk disk of a q35 machine needs a free PCI Express port, and by default Nova leaves one; " +
-		"for more volumes, ask your OpenStack administrator to raise num_pcie_ports in [libvirt] of nova.conf and then hard reboot the server, or " + useSCSI
+		"for more volumes, ask your OpenStack administrator to raise num_pcie_ports in [libvirt] of nova.conf, which applies from the next hard reboot, or " + useSCSI
 	useSCSI = "create the server from an image with hw_disk_bus=scsi and hw_scsi_model=virtio-scsi"
 )
 
@@ -85,9 +81,9 @@ func countVirtioBlk(disks []string) int {
 	return n
 }
 
-// ownDisks returns the disks that are not volumes of Pods: those without the serial of a volume, and
-// volumes that the machine itself uses, such as a boot volume. A volume that waits for its Pod is not
-// in use. Names prove nothing: after a reboot a volume may be the first disk.
+// ownDisks returns the disks that are not volumes of Pods. These are the disks without the serial of a volume, and the
+// volumes that the machine itself uses, such as a boot volume. A volume that is attached but not yet used counts as
+// that of a Pod. Device names are ignored, because after a reboot any volume may be the first disk.
 func (h Host) ownDisks(disks []string) []string {
 	kubelet := h.kubeletUse()
 	return slices.DeleteFunc(slices.Clone(disks), func(name string) bool {

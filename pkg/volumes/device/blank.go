@@ -11,12 +11,12 @@ const (
 	mib = int64(1) << 20
 	gib = int64(1) << 30
 
-	// edge is how much is read at both ends of a device. Every filesystem, partition table, LVM,
-	// LUKS and RAID has data there.
-	edge = 4 * mib
-	// probe is how much is read at each place in between, probes the number of these places.
-	probe  = 64 * kib
-	probes = 32
+	// edgeSize is how much is read at each end of a device. Every filesystem, partition table, LVM, LUKS and RAID has
+	// data there.
+	edgeSize = 4 * mib
+	// sampleSize is how much is read at each of sampleCount places in between.
+	sampleSize  = 64 * kib
+	sampleCount = 32
 )
 
 // superblockCopies are the offsets at which ext4 (with blocks of 1 KiB and 4 KiB) and btrfs keep
@@ -28,18 +28,18 @@ type span struct{ from, length int64 }
 
 // spans returns the ranges that must be zero on a blank device.
 func spans(size int64) []span {
-	if size <= 2*edge {
+	if size <= 2*edgeSize {
 		return []span{{0, size}}
 	}
-	all := []span{{0, edge}, {size - edge, edge}}
+	all := []span{{0, edgeSize}, {size - edgeSize, edgeSize}}
 	starts := slices.Clone(superblockCopies)
-	for i := range int64(probes) {
-		starts = append(starts, size/probes*i/(4*kib)*(4*kib))
+	for i := range int64(sampleCount) {
+		starts = append(starts, size/sampleCount*i/(4*kib)*(4*kib))
 	}
 	slices.Sort(starts)
 	for _, from := range slices.Compact(starts) {
-		if from >= edge && from+probe <= size-edge {
-			all = append(all, span{from, probe})
+		if from >= edgeSize && from+sampleSize <= size-edgeSize {
+			all = append(all, span{from, sampleSize})
 		}
 	}
 	return all
@@ -60,8 +60,8 @@ func FirstData(r io.ReaderAt, size int64) (at int64, found bool, err error) {
 	return at, true, nil
 }
 
-// eachPart calls goOn with the ranges of spans until it returns false.
-func eachPart(r io.ReaderAt, size int64, goOn func(at int64, part []byte) bool) error {
+// eachPart calls visit with the ranges of spans until it returns false.
+func eachPart(r io.ReaderAt, size int64, visit func(at int64, part []byte) bool) error {
 	if size <= 0 {
 		return fmt.Errorf("a device of %d bytes cannot be checked", size)
 	}
@@ -72,7 +72,7 @@ func eachPart(r io.ReaderAt, size int64, goOn func(at int64, part []byte) bool) 
 			if n, err := r.ReadAt(part, from); n < len(part) {
 				return fmt.Errorf("read %d bytes at %d: %w", len(part), from, err)
 			}
-			if !goOn(from, part) {
+			if !visit(from, part) {
 				return nil
 			}
 		}

@@ -29,25 +29,25 @@ const (
 	Blank Kind = iota + 1
 	// Unfinished is the result of an interrupted mkfs of this driver. It has no files.
 	Unfinished
-	// Filesystem is anything that blkid names.
+	// Filesystem is any content that blkid recognizes, including a partition table.
 	Filesystem
-	// Data is anything that blkid does not name.
+	// Data is content that blkid does not recognize.
 	Data
 )
 
 // Content is the content of a device.
 type Content struct {
 	Kind Kind
-	// Type is the name by blkid, or "".
+	// Type is the name that blkid reports, or "".
 	Type string
 	// At is the offset of the first byte of Data.
 	At int64
 }
 
-// Inspect returns the content of a device. It relies on blkid for what exists, never for a blank
-// device: blkid gives the same result for an empty device and an unreadable one
-// (https://github.com/kubernetes/kubernetes/issues/142243). It returns ErrNotBlank if an
-// interrupted mkfs cannot be distinguished from a filesystem in use.
+// Inspect returns the content of a device. It uses blkid to recognize content, but never to conclude that a device is
+// blank, because blkid gives the same result for an empty device and an unreadable one
+// (https://github.com/kubernetes/kubernetes/issues/142243). It returns ErrNotBlank if an interrupted mkfs cannot be
+// distinguished from a filesystem in use.
 func (t Tools) Inspect(ctx context.Context, d Disk, v Volume) (Content, error) {
 	f, err := os.Open(d.Path)
 	if err != nil {

@@ -36,9 +36,9 @@ func (h Host) Discover() error {
 	return errors.Join(errs...)
 }
 
-// overlookedLUNs returns "CHANNEL TARGET LUN" for each disk that a target of the host reports and the kernel
-// lacks. Once Linux has probed a LUN that QEMU does not have, as after a late event, it no longer asks the
-// target for its LUNs, and a scan of all LUNs ends at the first gap.
+// overlookedLUNs returns "CHANNEL TARGET LUN" for each disk that a target of the SCSI host reports but the kernel does
+// not have. A normal scan can miss such disks. Once Linux has probed a LUN that QEMU does not have, as after a late
+// hot-plug event, it stops sending REPORT LUNS to the target, and its scan ends at the first gap in the numbers.
 func (h Host) overlookedLUNs(hostNumber string) []string {
 	devices := filepath.Join(h.Sys, "bus", "scsi", "devices")
 	firstDisks, _ := filepath.Glob(filepath.Join(devices, hostNumber+":*:*:0", "block", "*"))
@@ -46,7 +46,7 @@ func (h Host) overlookedLUNs(hostNumber string) []string {
 	for _, disk := range firstDisks {
 		address := strings.Split(filepath.Base(filepath.Dir(filepath.Dir(disk))), ":")
 		channel, target := address[1], address[2]
-		luns, _ := reportLUNs(filepath.Join(h.Dev, filepath.Base(disk))) // without an answer, the kernel's scan stands
+		luns, _ := reportLUNs(filepath.Join(h.Dev, filepath.Base(disk))) // if this fails, only the kernel's own scan applies
 		for _, lun := range luns {
 			if _, err := os.Stat(filepath.Join(devices, fmt.Sprintf("%s:%s:%s:%d", hostNumber, channel, target, lun))); err != nil {
 				overlooked = append(overlooked, fmt.Sprintf("%s %s %d", channel, target, lun))

@@ -14,9 +14,9 @@ import (
 // specification 1.2, 5.2.6).
 const serialLimit = 20
 
-// Find returns the device of a volume. What a disk says of itself counts before sysfs and udev's links,
-// which can be stale. It returns ErrAbsent if there is no such device, and ErrConflict if several match,
-// or only a link does whose device has another serial.
+// Find returns the device of a volume. The serial that a disk itself reports takes precedence over sysfs and udev's
+// links, which can be stale. It returns ErrAbsent if there is no such device. It returns ErrConflict if several devices
+// match, or if the only match is a link to a device with another serial.
 func (h Host) Find(volumeID string) (Disk, error) {
 	if !isValidID(volumeID) {
 		return Disk{}, fmt.Errorf("%w: %q is not a volume ID", ErrAbsent, volumeID)
@@ -69,8 +69,8 @@ func isValidID(id string) bool {
 	})
 }
 
-// bySerial adds the devices with the serial of the volume. SCSI disks that the kernel knows as other
-// volumes are asked last, and only until the volume is found.
+// bySerial adds the devices that have the serial of the volume. SCSI disks for which sysfs has another serial are
+// queried last, and only until the volume is found.
 func (s *search) bySerial() error {
 	entries, err := os.ReadDir(filepath.Join(s.host.Sys, "block"))
 	if err != nil {
@@ -78,15 +78,15 @@ func (s *search) bySerial() error {
 	}
 	var unlikely []string
 	for _, entry := range entries {
-		if s.host.isRecordedAsOther(entry.Name(), s.volumeID) {
+		if s.host.hasOtherSerialInSysfs(entry.Name(), s.volumeID) {
 			unlikely = append(unlikely, entry.Name())
 		} else {
-			s.ask(entry.Name())
+			s.checkDevice(entry.Name())
 		}
 	}
 	for _, name := range unlikely {
 		if !s.confirmed {
-			s.ask(name)
+			s.checkDevice(name)
 		}
 	}
 	return nil
@@ -106,11 +106,11 @@ func (s *search) byLink() error {
 		if _, err := os.Stat(s.host.block(name)); err != nil {
 			continue // a stale link
 		}
-		switch same, serial := s.ask(name); {
+		switch same, serial := s.checkDevice(name); {
 		case same == matchNo:
 			s.wrongLink = fmt.Errorf("%w %s: the link %s leads to %s, whose serial is %s", ErrConflict, s.volumeID, link, name, serial)
-		case same == matchSilent:
-			s.wrongLink = silentDisk(name, s.volumeID)
+		case same == matchSerialLost:
+			s.wrongLink = serialLostError(name, s.volumeID)
 		case s.found[name] == "":
 			s.found[name] = "link " + link
 		}
@@ -118,8 +118,9 @@ func (s *search) byLink() error {
 	return nil
 }
 
-// ask returns the identity of a device, and adds the device if it is the volume.
-func (s *search) ask(name string) (identityMatch, string) {
+// checkDevice compares a device with the volume, and adds it to s.found if they match. It returns the result and the
+// device's serial.
+func (s *search) checkDevice(name string) (identityMatch, string) {
 	same, serial := s.host.identity(name, s.volumeID)
 	if same == matchYes {
 		s.found[name] = "serial " + serial

@@ -16,7 +16,8 @@ import (
 type Address struct {
 	// Bus is "pci" with an ID like 0000:00:07.0, or "scsi" with an ID like 0:0:0:1.
 	Bus, ID string
-	// AsOf is a time at which the address was right, or an earlier one.
+	// AsOf is a time at or after which the metadata were generated. The address may be wrong for a disk that appeared
+	// later.
 	AsOf time.Time
 }
 
@@ -30,15 +31,16 @@ var (
 	scsiDevice    = regexp.MustCompile(`^\d+((:\d+){3})$`)
 )
 
-// FindAt returns the disk at an address, for a volume that Find does not find. An address is weaker
-// evidence than a serial, so it must be that of exactly one disk, which has no other serial and was
-// there when the address was right. The errors are those of Find.
+// FindAt returns the disk at an address, for a volume that Find does not find. An address is weaker evidence than a
+// serial. Exactly one disk must therefore have the address, and that disk must have no other serial and must have
+// existed at a.AsOf. It returns the same errors as Find.
 func (h Host) FindAt(volumeID string, a Address) (Disk, error) {
-	if !usableAddress.MatchString(a.String()) || !h.numbersMatch(a) {
+	if !usableAddress.MatchString(a.String()) || !h.busNumbersMatch(a) {
 		return Disk{}, fmt.Errorf("%w %s: its address in the metadata, %.64q, does not identify a disk of this machine", ErrAbsent, volumeID, a.String())
 	}
 	if a.Bus == "scsi" {
-		// Disks on several controllers can have the same address. All must be there to notice that.
+		// Disks on different controllers can have the same address. Scan for all of them first, so that such a conflict
+		// is noticed.
 		if err := h.Discover(); err != nil {
 			return Disk{}, err
 		}
@@ -53,8 +55,8 @@ func (h Host) FindAt(volumeID string, a Address) (Disk, error) {
 		return Disk{}, fmt.Errorf("%w %s: %s all have its address %s", ErrConflict, volumeID, strings.Join(names, ", "), a)
 	}
 	same, serial := h.identity(names[0], volumeID)
-	if same == matchSilent {
-		return Disk{}, silentDisk(names[0], volumeID)
+	if same == matchSerialLost {
+		return Disk{}, serialLostError(names[0], volumeID)
 	}
 	if same == matchNo {
 		return Disk{}, fmt.Errorf("%w %s: its address %s leads to %s, whose serial is %s", ErrConflict, volumeID, a, names[0], serial)
@@ -70,16 +72,17 @@ func (h Host) FindAt(volumeID string, a Address) (Disk, error) {
 	return d, h.refresh(d, volumeID)
 }
 
-// numbersMatch reports whether the guest numbers the bus of an address as libvirt does. libvirt counts
-// controllers as they were added and the firmware depth first, which can differ once they are nested.
-func (h Host) numbersMatch(a Address) bool {
+// busNumbersMatch reports whether the guest numbers the bus of an address as libvirt does. libvirt numbers PCI controllers
+// in the order in which they were added, and the firmware numbers them depth first. The two can differ if controllers
+// are nested.
+func (h Host) busNumbersMatch(a Address) bool {
 	return a.Bus != "pci" || strings.HasPrefix(a.ID, rootBus+":") || !slices.ContainsFunc(h.pciDevices(), func(d pciDevice) bool {
 		return d.kind == pciBridge || d.kind == pciPort && d.bus != rootBus
 	})
 }
 
-// disksAt returns the disks that have an address in sysfs or in udev's links by path, which are beside
-// those by ID. It returns an error if a link contradicts sysfs.
+// disksAt returns the disks that have an address according to sysfs, or to udev's links in the directory by-path next
+// to h.Links. It returns an error if a link contradicts sysfs.
 func (h Host) disksAt(a Address) ([]string, error) {
 	found := map[string]bool{}
 	entries, _ := os.ReadDir(filepath.Join(h.Sys, "block"))
@@ -122,9 +125,9 @@ func (h Host) address(name string) string {
 	return ""
 }
 
-// existedAt reports whether a disk is known to have been there at a time. Before that, another volume
-// may have had its address. Device nodes have a time of birth from Linux 5.18 on; the time in sysfs is
-// that of the first access, which is never earlier.
+// existedAt reports whether a disk is known to have existed at time t. If it appeared later, another volume may have
+// had its address at t. Device nodes have a birth time from Linux 5.18. On older kernels it uses the time in sysfs,
+// which is that of the first access and so never too early.
 func (h Host) existedAt(d Disk, t time.Time) bool {
 	if born, known := birthTime(d.Path); known {
 		return born.Before(t)

@@ -19,10 +19,9 @@ type FormatRequest struct {
 	Options []string
 }
 
-// Format creates a filesystem on the device of a volume. It checks itself that the device is still
-// that of the volume and blank; only for Unfinished content the caller must have called Inspect. It
-// completes even if ctx ends, since half a filesystem is useless. It returns ErrNotBlank if there
-// is data on the device.
+// Format creates a filesystem on the device of a volume. It checks again that the device is that of the volume and is
+// blank, and returns ErrNotBlank if it has data. Only the check for files on Unfinished content is left to the caller,
+// who must have called Inspect. Format completes even if ctx ends, because an incomplete filesystem is useless.
 func (t Tools) Format(ctx context.Context, h Host, d Disk, req FormatRequest) error {
 	ctx = context.WithoutCancel(ctx)
 	if !KnownType(req.Type) {
@@ -45,8 +44,9 @@ func (t Tools) Format(ctx context.Context, h Host, d Disk, req FormatRequest) er
 	return nil
 }
 
-// prepareFormat repeats all checks and writes the marker. It opens the device exclusively, so that
-// nobody can mount it meanwhile.
+// prepareFormat checks again that the device belongs to the volume and is blank. It then records on the device that
+// formatting has begun, and returns the device's size. It opens the device exclusively, so that nobody can mount it
+// meanwhile.
 func (t Tools) prepareFormat(ctx context.Context, h Host, d Disk, req FormatRequest) (int64, error) {
 	f, err := os.OpenFile(d.Path, os.O_RDWR|os.O_EXCL, 0)
 	if errors.Is(err, syscall.EBUSY) {

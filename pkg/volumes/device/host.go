@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Host has the paths at which a machine shows its block devices. Begin with Local.
+// Host has the paths at which a machine exposes its block devices. Local returns the usual ones.
 type Host struct {
 	// Sys is the mount point of sysfs, Dev the directory of device nodes, Links the directory of
 	// udev's links by ID, Mounts the mount table, Kubelet the kubelet's root directory.
@@ -35,8 +35,9 @@ func (h Host) Validate() error {
 var (
 	// ErrAbsent is returned if no device matches the volume. It may appear later.
 	ErrAbsent = errors.New("no device of this volume")
-	// ErrSilent is returned together with ErrAbsent for a SCSI disk that is gone, replaced or only slow.
-	ErrSilent = errors.New("no longer reports a serial number")
+	// ErrSerialLost is returned together with ErrAbsent if a SCSI disk no longer reports a serial. The disk may have been
+	// removed or replaced, or may only be slow.
+	ErrSerialLost = errors.New("no longer reports a serial number")
 	// ErrConflict is returned if devices and links contradict each other.
 	ErrConflict = errors.New("cannot tell which device is the volume")
 )

@@ -17,37 +17,39 @@ const (
 	matchUnknown identityMatch = iota // it has no serial
 	matchYes
 	matchNo
-	matchSilent // sysfs has a serial, and the disk gives none: it is gone, replaced or hangs
+	matchSerialLost // sysfs has a serial, but the disk reports none: it was removed or replaced, or it hangs
 )
 
 // identity compares a device with the volume, and returns its serial.
 //
-// A SCSI disk is asked itself. sysfs and udev have what it answered when it appeared, and a guest that misses
-// the events of virtio-scsi, as a paused one does, keeps that answer for the next disk at the same LUN.
+// A SCSI disk is queried directly, because sysfs and udev only have the serial that it reported when it appeared. If a
+// guest misses the hot-plug events of virtio-scsi, as a paused one does, it keeps that serial for the next disk at the
+// same LUN.
 func (h Host) identity(name, volumeID string) (identityMatch, string) {
 	recorded, serial := h.identityInSysfs(name, volumeID)
-	if !h.hasVitalData(name) {
+	if !h.hasVPDPages(name) {
 		return recorded, serial
 	}
-	actual, serial := h.askDisk(name, volumeID)
+	actual, serial := h.inquireIdentity(name, volumeID)
 	if actual == matchUnknown && recorded != matchUnknown {
-		return matchSilent, ""
+		return matchSerialLost, ""
 	}
 	return actual, serial
 }
 
-// hasVitalData reports whether the kernel has read the names of a SCSI disk. It spares devices that are
-// known to fail at the question.
-func (h Host) hasVitalData(name string) bool {
+// hasVPDPages reports whether the kernel has read the vital product data (VPD) pages that identify a SCSI disk. The
+// kernel skips them for devices that are known to fail on that request, and so does the driver.
+func (h Host) hasVPDPages(name string) bool {
 	return slices.ContainsFunc([]string{"vpd_pg80", "vpd_pg83"}, func(page string) bool {
 		_, err := os.Stat(filepath.Join(h.block(name), "device", page))
 		return err == nil
 	})
 }
 
-// askDisk compares the present answer of a SCSI disk with the volume. A rescan is only the second choice: it
-// also changes the size of a disk in use, and leaves the old serial in sysfs if the disk gives none.
-func (h Host) askDisk(name, volumeID string) (identityMatch, string) {
+// inquireIdentity sends INQUIRY to a SCSI disk and compares the response with the volume. Only if this process cannot send SCSI
+// commands does it rescan the disk and read sysfs. A rescan also updates the size of a disk that is in use, and leaves
+// the old serial in sysfs if the disk reports none.
+func (h Host) inquireIdentity(name, volumeID string) (identityMatch, string) {
 	answer, err := inquire(filepath.Join(h.Dev, name))
 	if cannotSend(err) && h.Rescan(Disk{Name: name}) == nil {
 		return h.identityInSysfs(name, volumeID)
@@ -68,20 +70,20 @@ func (h Host) identityInSysfs(name, volumeID string) (identityMatch, string) {
 	return compareSerial(serial, volumeID), serial
 }
 
-// isRecordedAsOther reports whether the kernel takes a SCSI disk for another one than the volume.
-func (h Host) isRecordedAsOther(name, volumeID string) bool {
-	if !h.hasVitalData(name) {
+// hasOtherSerialInSysfs reports whether sysfs has a serial for a SCSI disk that is not the volume's.
+func (h Host) hasOtherSerialInSysfs(name, volumeID string) bool {
+	if !h.hasVPDPages(name) {
 		return false
 	}
 	recorded, _ := h.identityInSysfs(name, volumeID)
 	return recorded == matchNo
 }
 
-// refresh makes the kernel read the serial and the size of a volume's disk, if it still has those of the
-// disk's predecessor. It returns ErrConflict while the predecessor is in use: a new mount would share its
-// filesystem, and a read its cache.
+// refresh makes the kernel read the serial and the size of a volume's disk again, if it still has those of the previous
+// disk at the same LUN. It returns ErrConflict while the previous disk is in use, because a new mount would share its
+// filesystem, and reads would come from its cache.
 func (h Host) refresh(d Disk, volumeID string) error {
-	if !h.isRecordedAsOther(d.Name, volumeID) {
+	if !h.hasOtherSerialInSysfs(d.Name, volumeID) {
 		return nil
 	}
 	if IsClaimed(d) || h.kubeletUse().hasMounted(d.Name, d.Number.String()) {
@@ -91,7 +93,7 @@ func (h Host) refresh(d Disk, volumeID string) error {
 	if err := h.Rescan(d); err != nil {
 		return err
 	}
-	if h.isRecordedAsOther(d.Name, volumeID) {
+	if h.hasOtherSerialInSysfs(d.Name, volumeID) {
 		return fmt.Errorf("%w %s: it is %s, for which the kernel keeps the serial %s", ErrConflict, volumeID, d.Path, h.serial(d.Name))
 	}
 	return nil
@@ -103,15 +105,15 @@ func (h Host) Confirm(d Disk, volumeID string) error {
 	switch same, serial := h.identity(d.Name, volumeID); same {
 	case matchNo:
 		return fmt.Errorf("%w %s: it was %s, whose serial is %s now", ErrConflict, volumeID, d.Path, serial)
-	case matchSilent:
-		return silentDisk(d.Name, volumeID)
+	case matchSerialLost:
+		return serialLostError(d.Name, volumeID)
 	default:
 		return nil
 	}
 }
 
-func silentDisk(name, volumeID string) error {
-	return fmt.Errorf("%w %s: %s %w", ErrAbsent, volumeID, name, ErrSilent)
+func serialLostError(name, volumeID string) error {
+	return fmt.Errorf("%w %s: %s %w", ErrAbsent, volumeID, name, ErrSerialLost)
 }
 
 func compareSerial(serial, volumeID string) identityMatch {
@@ -157,7 +159,8 @@ func (h Host) hasWWID(name, volumeID string) bool {
 	return wwid == "naa."+strings.ReplaceAll(strings.ToLower(volumeID), "-", "")
 }
 
-// hasWWN is hasWWID for a page 0x83, in which the name follows its length.
+// hasWWN reports whether VPD page 0x83 has the volume's ID as a world wide name. In that page, each name is preceded by
+// its length.
 func hasWWN(page []byte, volumeID string) bool {
 	const length = 16
 	name, err := hex.DecodeString(strings.ReplaceAll(volumeID, "-", ""))

@@ -51,8 +51,8 @@ func TestConfirm_InquiryBeforeSysfs(t *testing.T) {
 		"has replaced another":   {inSysfs: "other", pages: []string{page80(volumeID)}},
 		"the volume's WWN":       {inSysfs: "array", pages: []string{page80("array"), page83(volumeID)}},
 		"another WWN":            {inSysfs: volumeID, pages: []string{page80("array"), page83(successorID)}, want: device.ErrConflict},
-		"replaced by a nameless": {inSysfs: volumeID, want: device.ErrSilent},
-		"gone":                   {inSysfs: volumeID, failure: unix.EIO, want: device.ErrSilent},
+		"replaced by a nameless": {inSysfs: volumeID, want: device.ErrSerialLost},
+		"gone":                   {inSysfs: volumeID, failure: unix.EIO, want: device.ErrSerialLost},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := device.Host{Sys: t.TempDir(), Dev: t.TempDir()}

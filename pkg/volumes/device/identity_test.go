@@ -70,7 +70,7 @@ func TestConfirm_BySerial(t *testing.T) {
 		"block/silent/device/vpd_pg80":          page80(volumeID),
 		"block/silent/device/rescan/unwritable": "",
 	})
-	for name, want := range map[string]error{"same": nil, "nameless": nil, "other": device.ErrConflict, "silent": device.ErrSilent} {
+	for name, want := range map[string]error{"same": nil, "nameless": nil, "other": device.ErrConflict, "silent": device.ErrSerialLost} {
 		if err := h.Confirm(device.Disk{Name: name}, volumeID); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", name, err, want)
 		}

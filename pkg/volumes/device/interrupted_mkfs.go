@@ -17,9 +17,9 @@ import (
 // btrfs-progs).
 var zeroPrefix = map[string]int64{"ext2": 2 * kib, "ext3": 2 * kib, "ext4": 2 * kib, "btrfs": 64 * kib}
 
-// checkInterruptedMkfs is for a device with a marker, with data at an offset, and without a known
-// filesystem. It returns ErrNotBlank unless the device starts with zeroPrefix zeros, as after an
-// interrupted mkfs of that kind: somebody has used the volume since.
+// checkInterruptedMkfs examines a device that has the marker and data at offset at, but no known filesystem. It returns
+// nil if the device starts with zeroPrefix zeros, as after an interrupted mkfs of that kind. Otherwise the volume has
+// been used since, and it returns ErrNotBlank.
 func checkInterruptedMkfs(r io.ReaderAt, size int64, d Disk, kind string, at int64) error {
 	if start := min(zeroPrefix[kind], size); start > 0 {
 		head := make([]byte, start)
@@ -32,14 +32,12 @@ func checkInterruptedMkfs(r io.ReaderAt, size int64, d Disk, kind string, at int
 		}
 		at = int64(i)
 	}
-	return fmt.Errorf("%w: a mkfs.%s was interrupted on this device, and the data at byte %d is not from it: the volume was used without a filesystem, or its filesystem is damaged; "+
-		"use it with volumeMode Block, or take a snapshot and repair it with e2fsck, xfs_repair or btrfs rescue; "+
-		"only if that data is not needed, run `blkdiscard --zeroout %s` on this node",
-		ErrNotBlank, kind, at, d.Path)
+	return fmt.Errorf("%w: a mkfs.%s was interrupted on this device, and the data at byte %d is not from it: the volume was used without a filesystem, or its filesystem is damaged; %s",
+		ErrNotBlank, kind, at, UnknownDataAdvice(d.Path))
 }
 
-// withoutMarker reads a device as if it had no marker: in its place are the data of the block
-// before it.
+// withoutMarker reads a device as if it had no marker. In place of the marker, it returns the data of the preceding
+// block.
 type withoutMarker struct {
 	io.ReaderAt
 	size int64

@@ -32,7 +32,7 @@ func marker(volumeID, kind string) []byte {
 }
 
 // readMarker reports whether the device has the marker of the volume, and for which filesystem.
-func readMarker(r io.ReaderAt, size int64, volumeID string) (kind string, there bool, err error) {
+func readMarker(r io.ReaderAt, size int64, volumeID string) (kind string, found bool, err error) {
 	if size < 2*markerOffsetFromEnd {
 		return "", false, nil
 	}
@@ -61,8 +61,8 @@ func writeMarker(m readWriterAt, size int64, volumeID, kind string) error {
 
 // removeMarker removes the marker unless mkfs has overwritten it.
 func removeMarker(m readWriterAt, size int64, volumeID string) error {
-	_, there, err := readMarker(m, size, volumeID)
-	if err != nil || !there {
+	_, found, err := readMarker(m, size, volumeID)
+	if err != nil || !found {
 		return err
 	}
 	return writeAndSync(m, make([]byte, markerSize), markerAt(size))

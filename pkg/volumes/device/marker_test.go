@@ -103,7 +103,8 @@ func TestMarker_AdviceWorks(t *testing.T) {
 	if err == nil {
 		t.Fatal("somebody's data is formatted")
 	}
-	_, rest, _ := strings.Cut(err.Error(), "`")
+	_, erasure, _ := strings.Cut(err.Error(), "only if the data is not needed")
+	_, rest, _ := strings.Cut(erasure, "`")
 	order, _, _ := strings.Cut(rest, "`")
 	command(t, "sh", "-c", order)
 	if got := b.look(t); got.Kind != device.Blank {

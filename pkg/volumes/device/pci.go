@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// pciKind is what a PCI device means for the number of disks.
+// pciKind classifies a PCI device by its effect on how many disks can be attached.
 type pciKind int
 
 const (

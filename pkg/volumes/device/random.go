@@ -16,7 +16,7 @@ func IsRandom(r io.ReaderAt, size int64) (bool, error) {
 	var pattern []byte
 	err := eachPart(r, size, func(_ int64, part []byte) bool {
 		for block := range slices.Chunk(part, int(4*kib)) {
-			random = random && isUniform(block) && !hasCluster(block) && !hasText(block)
+			random = random && isUniform(block) && !hasRepeatedByte(block) && !hasText(block)
 		}
 		if pattern == nil {
 			pattern = cbcPattern(part)
@@ -29,8 +29,8 @@ func IsRandom(r io.ReaderAt, size int64) (bool, error) {
 	return (random || repeated) && err == nil, err
 }
 
-// IsNoise is IsRandom for a device. One that cannot be read is not noise.
-func IsNoise(d Disk) bool {
+// HasRandomData opens a device and calls IsRandom. It returns false if the device cannot be read.
+func HasRandomData(d Disk) bool {
 	f, err := os.Open(d.Path)
 	if err != nil {
 		return false
@@ -49,9 +49,9 @@ const (
 	cipherBlock = 16
 )
 
-// cbcPattern returns how every sector ends if part begins with zeros that were decrypted with CBC:
-// all blocks of the cipher are the same, but for the first of a sector, which depends on its number.
-// It returns nil for a block that is too regular for a cipher's, such as zeros or a fill byte.
+// cbcPattern returns the bytes with which every sector would end if part were zeros that were decrypted with CBC. In
+// that case all cipher blocks are the same, except the first of each sector, which depends on the sector number. It
+// returns nil if the block is too regular to come from a cipher, such as zeros or a fill byte.
 func cbcPattern(part []byte) []byte {
 	if len(part) < sectorSize {
 		return nil
@@ -81,10 +81,10 @@ func isUniform(block []byte) bool {
 	return statistic > mean-most && statistic < mean+most
 }
 
-// hasCluster reports whether one value occurs 12 times within 64 bytes. That is the size of a DOS
+// hasRepeatedByte reports whether one value occurs 12 times within 64 bytes. That is the size of a DOS
 // partition table, which fdisk writes without changing the bytes around it: too little for isUniform.
 // In random bytes this happens at one in 10^14 positions.
-func hasCluster(block []byte) bool {
+func hasRepeatedByte(block []byte) bool {
 	const window, most = 64, 12
 	var counts [256]uint8
 	for i, b := range block {

@@ -12,14 +12,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"underlay/internal/blocking"
+	"underlay/pkg/volumes/blocking"
 )
 
 // commandTimeout is how long a SCSI disk gets to answer. A disk whose storage hangs may never do so, and must
 // not hold up the search for another volume.
 const commandTimeout = 5 * time.Second
 
-// commands are keyed by device node and command.
+// commands runs the SCSI commands, at most one at a time for each device node and command.
 var commands blocking.Calls[[]byte]
 
 // vitalData has the pages of vital product data that name a SCSI disk (SPC-4, 7.8). A page that the disk

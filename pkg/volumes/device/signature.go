@@ -9,12 +9,14 @@ import (
 
 	"k8s.io/klog/v2"
 	"k8s.io/utils/exec"
+
+	"underlay/pkg/volumes/block"
 )
 
-// weakTypes are the names that blkid gives to random bytes now and then: their magic number has at
-// most four bytes, and some release of libblkid verifies little or nothing beside it
-// (libblkid/src/superblocks of util-linux 2.38). ext4 and jmicron_raid_member match one in 65,536
-// devices. All of them lie in the ranges that IsRandom reads.
+// weakTypes are the filesystem types that blkid occasionally detects in random bytes. Their magic number has at most
+// four bytes, and some releases of libblkid verify little or nothing else (libblkid/src/superblocks of util-linux
+// 2.38). ext4 and jmicron_raid_member match one in 65,536 devices. All of these signatures lie in the ranges that
+// IsRandom reads.
 var weakTypes = []string{
 	"ext2", "ext3", "ext4", "ext4dev", "jbd", "minix", "hfs", "hfsplus", "vfat", "sysv", "xenix", "ufs",
 	"bfs", "cramfs", "erofs", "f2fs", "hpfs", "jfs", "nss", "squashfs", "squashfs3", "ubi", "ubifs", "vxfs",
@@ -32,8 +34,8 @@ const (
 	blkidAmbivalent = 8
 )
 
-// probe returns the filesystem that blkid finds, a description of a partition table, or "". On a
-// device that is proven to be noise it does not look for weak signatures.
+// probe returns the filesystem that blkid finds, a description of a partition table, or "". If the device is known to
+// have only random data, it ignores weakTypes and weakTables.
 func (t Tools) probe(ctx context.Context, path string, noise bool) (string, error) {
 	args := []string{"-p", "-s", "TYPE", "-s", "PTTYPE", "-o", "export"}
 	if noise {
@@ -46,8 +48,8 @@ func (t Tools) probe(ctx context.Context, path string, noise bool) (string, erro
 	case errors.As(err, &exit) && exit.ExitStatus() == blkidNothing:
 		return "", nil
 	case errors.As(err, &exit) && exit.ExitStatus() == blkidAmbivalent:
-		return "", fmt.Errorf("%w: %s has the signatures of several filesystems; take a snapshot, list them with `wipefs %[2]s` on this node, "+
-			"find the one that has the data with `e2fsck -n %[2]s` or `xfs_repair -n %[2]s`, and only then erase the outdated signature with `wipefs --backup -o OFFSET %[2]s`", ErrNotBlank, path)
+		return "", fmt.Errorf("%w: %s has the signatures of several filesystems; list them with `wipefs %[2]s` on this node, "+
+			"and to remove the outdated one, see %s", ErrNotBlank, path, block.ManualNotBlank)
 	case err != nil:
 		return "", fmt.Errorf("run blkid on %s: %w: %s", path, err, shortOutput(out))
 	}

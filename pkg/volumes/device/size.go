@@ -18,14 +18,14 @@ func Size(path string) (int64, error) {
 	return sizeOf(f)
 }
 
-// luksHeader is more than the header of LUKS: 2 MiB in version 1, 16 MiB in version 2
+// sizeTolerance leaves room for a LUKS header, which takes 2 MiB in version 1 and 16 MiB in version 2
 // (cryptsetup-luksFormat(8), --offset).
-const luksHeader = 32 * mib
+const sizeTolerance = 32 * mib
 
 // IsLargeEnough reports whether a device of actual bytes can be a volume of required bytes. The
 // device of an encrypted volume is smaller by the header of LUKS, also after an extension by Nova.
 // A volume grows by at least 1 GiB, so the tolerance does not hide a device that has not grown yet.
-func IsLargeEnough(actual, required int64) bool { return actual >= required-luksHeader }
+func IsLargeEnough(actual, required int64) bool { return actual >= required-sizeTolerance }
 
 func sizeOf(f *os.File) (int64, error) {
 	size, err := f.Seek(0, io.SeekEnd)

@@ -26,8 +26,8 @@ func NewTools() Tools {
 // DefaultType is the filesystem of a volume whose class names none.
 const DefaultType = "ext4"
 
-// mkfsArguments returns the arguments for mkfs.TYPE on a device that is known to be blank: it need
-// neither ask nor discard blocks. The arguments of the user come last and win.
+// mkfsArguments returns the arguments for mkfs.TYPE. The device is known to be blank, so they turn off confirmation
+// prompts and the discarding of blocks. The user's arguments come last and take precedence.
 func (t Tools) mkfsArguments(ctx context.Context, kind, path string, options []string) []string {
 	var own []string
 	switch kind {
@@ -79,7 +79,7 @@ func (t Tools) Check(ctx context.Context, path string) error {
 	case !errors.As(err, &exit):
 		log.Error(err, "The filesystem is mounted without a check")
 	case exit.ExitStatus()&fsckUncorrected != 0:
-		return fmt.Errorf("check %s: %w: %s; take a snapshot, then repair it with `fsck %[1]s` on this node", path, ErrDamaged, shortOutput(out))
+		return fmt.Errorf("check %s: %w: %s; %s", path, ErrDamaged, shortOutput(out), checkAdvice(path))
 	case exit.ExitStatus() == fsckCorrected:
 		log.Info("Repaired the filesystem", "output", shortOutput(out))
 	default:

@@ -48,7 +48,8 @@ var kubeletFolders = []string{"/kubernetes.io/csi/", "/kubernetes.io~csi/"}
 // pkg/volume/csi of Kubernetes).
 var kubeletRecords = []string{"plugins/kubernetes.io/csi/*/*/vol_data.json", "plugins/kubernetes.io/csi/volumeDevices/*/data/vol_data.json"}
 
-// kubeletUse reads both kinds of evidence. Either is enough, so what cannot be read is left out.
+// kubeletUse reads the kubelet's mounts and records. Either is enough to recognize the volume of a Pod, so errors are
+// ignored.
 func (h Host) kubeletUse() kubeletUse {
 	var use kubeletUse
 	all, _ := mount.ParseMountInfo(h.Mounts)
@@ -75,7 +76,7 @@ func (h Host) kubeletUse() kubeletUse {
 // has a number of its own and names the disk as its source.
 func (u kubeletUse) hasMounted(name, number string) bool {
 	return slices.ContainsFunc(u.mounts, func(m mount.MountInfo) bool {
-		if m.Root != "/" { // a device node, or a directory that another driver lends from any disk
+		if m.Root != "/" { // a device node, or a directory on any disk that another driver has bind-mounted
 			return filepath.Base(m.Root) == name
 		}
 		return fmt.Sprintf("%d:%d", m.Major, m.Minor) == number || filepath.Base(m.Source) == name

@@ -25,8 +25,8 @@ type listedDevice struct {
 	Serial  string `json:"serial"`
 }
 
-// DiskAddress returns where the hypervisor has put the disk of a volume. It always asks the metadata
-// service, whatever the order of sources: the config drive has the disks of the server's creation.
+// DiskAddress returns where the hypervisor has put the disk of a volume. It always uses the metadata service,
+// regardless of Options.Order, because the config drive lists only the disks that the server was created with.
 func (r *Reader) DiskAddress(ctx context.Context, volumeID string) (device.Address, error) {
 	asked := time.Now()
 	doc, err := r.service(ctx)

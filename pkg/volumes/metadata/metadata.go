@@ -134,7 +134,8 @@ func (r *Reader) readFrom(ctx context.Context, place string) (Machine, error) {
 	return Machine{ID: doc.UUID, Zone: doc.Zone}, err
 }
 
-// document is meta_data.json. Its devices are parsed on demand: odd ones must not cost the identity.
+// document is meta_data.json. Its devices are parsed only when they are needed, so that an unexpected entry does not
+// prevent reading the server's ID and zone.
 type document struct {
 	UUID    string          `json:"uuid"`
 	Zone    string          `json:"availability_zone"`

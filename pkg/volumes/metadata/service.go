@@ -22,8 +22,8 @@ const (
 	ipv6Address = "fe80::a9fe:a9fe"
 )
 
-// headStart is how long the IPv4 address is asked alone, unless it fails earlier. On a node without
-// IPv4 that request may get no answer at all.
+// headStart is how long to wait for the IPv4 address before trying IPv6 too, unless the request fails earlier. On a
+// node without IPv4, that request may get no response at all.
 const headStart = 2 * time.Second
 
 // maxResponseBytes bounds how much of a response is read.
@@ -96,10 +96,10 @@ func (r *Reader) get(ctx context.Context, address string) (document, error) {
 	return parse(text)
 }
 
-// uplinks returns the interfaces on which the IPv6 address is asked: those with a link-local address
-// that are network cards or have a default route, as a bridge or a bond over one has. The others lead
-// to Pods, which must not be able to tell a node who it is. They count only on a machine without
-// either, which is a container.
+// uplinks returns the interfaces on which to try the IPv6 address. They must have a link-local address, and either be
+// network cards or have a default route, as a bridge or bond over a network card does. The other interfaces lead to
+// Pods, which must not be able to supply the node's identity. They are used only if the machine has neither a network
+// card nor a default route, which means that it is a container.
 func (r *Reader) uplinks() []string {
 	all, _ := net.Interfaces()
 	all = slices.DeleteFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0 })

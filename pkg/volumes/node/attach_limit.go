@@ -6,11 +6,11 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// attachLimit returns the limit for the scheduler, and logs its reason. The kubelet asks once for each
-// registration. A configured limit holds also above the capacity, which is an estimate.
+// attachLimit returns the volume limit for the scheduler, and logs its reason. The kubelet requests it once for each
+// registration. A configured limit applies even if it exceeds the capacity, which is only an estimate.
 func (s *Service) attachLimit(ctx context.Context) int {
 	limit := s.host.AttachLimit(s.options.AttachLimit)
-	capacity, reason := s.host.ExplainCapacity()
+	capacity, reason := s.host.Capacity()
 	klog.FromContext(ctx).Info("The volume limit of this node", "limit", limit, "capacity", capacity, "reason", reason)
 	if limit > capacity {
 		// Contextual logging has no warnings.

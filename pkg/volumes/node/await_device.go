@@ -71,8 +71,8 @@ func (s *Service) findByAddress(ctx context.Context, volumeID string, absent err
 	return s.host.FindAt(volumeID, address)
 }
 
-// checkUnused returns an error if a disk that is known only by its address has a user before the volume
-// has one: then it is probably another disk.
+// checkUnused returns an error if a disk that was found only by its address is already in use before the volume is
+// staged or published. It is then probably another disk.
 func checkUnused(d device.Disk, volumeID string) error {
 	if d.Address == nil {
 		return nil

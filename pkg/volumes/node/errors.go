@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/device"
 )
 
@@ -29,19 +30,19 @@ func grpcError(err error) error {
 	case errors.Is(err, device.ErrConflict), errors.Is(err, device.ErrNotBlank), errors.Is(err, device.ErrDamaged), errors.Is(err, device.ErrNotResizable):
 		code = codes.FailedPrecondition
 	}
-	return status.Error(code, err.Error()+wayOut(err))
+	return status.Error(code, err.Error()+adviceFor(err))
 }
 
-// wayOut returns what an operator can do about an error that may not end by itself, as a suffix. The
-// node service has no access to the API server: the kubelet puts its errors into the Pod's events.
-func wayOut(err error) string {
+// adviceFor returns advice to append to an error that may not end by itself, or "". The node service has no access to the
+// API server, but the kubelet copies its errors into the Pod's events.
+func adviceFor(err error) string {
 	switch {
 	case errors.Is(err, device.ErrAbsent):
-		return "; if this persists, compare `openstack server volume list SERVER` with `lsblk -o +SERIAL` on this node, and move the Pod to another node, which attaches the volume again"
+		return "; if this persists, compare `openstack server volume list SERVER` with `lsblk -o +SERIAL` on this node, and see " + string(block.ManualNoDevice)
 	case errors.Is(err, device.ErrConflict):
-		return "; run `udevadm trigger --subsystem-match=block` on this node, and if that does not help, drain and reboot it"
+		return "; run `udevadm trigger --subsystem-match=block` on this node, and if that does not help, see " + string(block.ManualMount)
 	case errors.Is(err, device.ErrNotGrown):
-		return "; if this persists, the server does not see the new size: stop the volume's Pods until it is detached, then start them again; " +
+		return "; if this persists, the volume keeps its old size on this server until it is detached and attached again: see " + string(block.ManualResize) + "; " +
 			"if it was restored from a backup and has never started, expand its PVC by 1 GiB while it is detached"
 	case errors.Is(err, device.ErrNotResizable):
 		return "; copy the data to a larger volume"
@@ -49,15 +50,15 @@ func wayOut(err error) string {
 	return ""
 }
 
-// wrongDevice is the error for a path of a volume at which another device is mounted.
-func wrongDevice(path string, mounted device.Number, volumeID string, actual device.Number) error {
-	return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s: unmount the path if no Pod uses it, or else drain and reboot the node",
-		path, mounted, volumeID, actual)
+// wrongDeviceError is the error for a path of a volume at which another device is mounted.
+func wrongDeviceError(path string, mounted device.Number, volumeID string, actual device.Number) error {
+	return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s: unmount the path if no Pod uses it, or else see %s",
+		path, mounted, volumeID, actual, block.ManualMount)
 }
 
-// secondPath is the error for a volume with a single writer that is published already.
-func secondPath(volumeID, path string) error {
-	return errorf(codes.FailedPrecondition, "volume %s may be published at only one path on this node and is already published at %s: delete the Pod that uses that path",
+// alreadyPublishedError is the error for a volume with a single writer that is published already.
+func alreadyPublishedError(volumeID, path string) error {
+	return errorf(codes.FailedPrecondition, "volume %s may be published at only one path on this node and is already published at %s: this Pod starts when the Pod that uses that path has ended",
 		volumeID, path)
 }
 

@@ -46,17 +46,17 @@ func (s *Service) NodeExpandVolume(ctx context.Context, r *csi.NodeExpandVolumeR
 	_, mounting := s.published.LoadAndDelete(r.GetVolumeId())
 	size, err := s.expand(ctx, r, wanted)
 	if err != nil {
-		if long := s.resizeStalled(r.GetVolumeId(), err); !mounting || !long || status.Code(err) != codes.Unknown {
+		if stalled := s.resizeStalled(r.GetVolumeId(), err); !mounting || !stalled || status.Code(err) != codes.Unknown {
 			return nil, grpcError(err)
 		}
-		return nil, errorf(codes.FailedPrecondition, "the Pod starts with the current size: %v%s", err, wayOut(err))
+		return nil, errorf(codes.FailedPrecondition, "the Pod starts with the current size: %v%s", err, adviceFor(err))
 	}
 	s.resizeFailures.Reset(r.GetVolumeId())
 	return &csi.NodeExpandVolumeResponse{CapacityBytes: size}, nil
 }
 
 func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wanted int64) (int64, error) {
-	there, isBlock, err := device.NumberAt(r.GetVolumePath())
+	existing, isBlock, err := device.NumberAt(r.GetVolumePath())
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, errorf(codes.NotFound, "there is no %s", r.GetVolumePath())
 	}
@@ -70,12 +70,12 @@ func (s *Service) expand(ctx context.Context, r *csi.NodeExpandVolumeRequest, wa
 		d, err = s.findByAddress(ctx, r.GetVolumeId(), err)
 	}
 	switch {
-	case errors.Is(err, device.ErrAbsent) && !errors.Is(err, device.ErrSilent): // NotFound is final, and silence may end
-		return 0, errorf(codes.NotFound, "%v%s", err, wayOut(err))
+	case errors.Is(err, device.ErrAbsent) && !errors.Is(err, device.ErrSerialLost): // NotFound is final, but the disk may report its serial again
+		return 0, errorf(codes.NotFound, "%v%s", err, adviceFor(err))
 	case err != nil:
 		return 0, err
-	case isBlock && there != d.Number:
-		return 0, wrongDevice(r.GetVolumePath(), there, r.GetVolumeId(), d.Number)
+	case isBlock && existing != d.Number:
+		return 0, wrongDeviceError(r.GetVolumePath(), existing, r.GetVolumeId(), d.Number)
 	case !raw:
 		if err := s.checkMounted(r.GetVolumePath(), r.GetVolumeId(), d); err != nil {
 			return 0, err
@@ -113,7 +113,7 @@ func writableMount(d device.Disk, volumeID string) (string, error) {
 			return m.path, nil
 		}
 	}
-	return "", mountedReadOnly(volumeID)
+	return "", readOnlyMountError(volumeID)
 }
 
 // checkMounted returns an error unless the volume is mounted at the path and its filesystem is writable.
@@ -125,14 +125,14 @@ func (s *Service) checkMounted(path, volumeID string, d device.Disk) error {
 	case !isMounted:
 		return errorf(codes.NotFound, "nothing is mounted at %s", path)
 	case m.number != d.Number:
-		return wrongDevice(path, m.number, volumeID, d.Number)
+		return wrongDeviceError(path, m.number, volumeID, d.Number)
 	case m.readOnlyFS:
-		return mountedReadOnly(volumeID)
+		return readOnlyMountError(volumeID)
 	}
 	return nil
 }
 
-// mountedReadOnly is the error for a filesystem that cannot grow now. The kubelet continues to mount after it.
-func mountedReadOnly(volumeID string) error {
+// readOnlyMountError is the error for a filesystem that cannot grow now. The kubelet continues to mount after it.
+func readOnlyMountError(volumeID string) error {
 	return errorf(codes.FailedPrecondition, "volume %s is mounted read-only: its filesystem grows when it is mounted writable", volumeID)
 }

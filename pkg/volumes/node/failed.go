@@ -38,9 +38,10 @@ func (m mountPoint) refusesReads() bool {
 	return errors.Is(err, unix.EIO) || errors.Is(err, unix.ESHUTDOWN)
 }
 
-// refusesWrites reports whether a writable mount of ext4 has lost its journal. The mount table may not tell:
-// Linux stopped setting "ro" in 6.12 (commit d3476f3dad4a; Debian's 6.1 behaves alike), and has "emergency_ro"
-// only from 6.15 on. Removing an absent attribute starts a transaction, changes nothing and needs no space.
+// refusesWrites reports whether a writable mount of ext4 has aborted its journal. The mount table may not reveal that:
+// Linux stopped setting "ro" in 6.12 (commit d3476f3dad4a; Debian's 6.1 behaves alike), and has "emergency_ro" only
+// from 6.15. It therefore removes an attribute that does not exist, which starts a transaction, changes nothing and
+// needs no space.
 //
 // On a frozen filesystem the call stays blocked, and keeps the mount busy until the filesystem is thawed.
 func (s *Service) refusesWrites(m mountPoint) bool {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"k8s.io/klog/v2"
 
+	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/device"
 )
 
@@ -45,7 +46,7 @@ func (s *Service) publishMount(ctx context.Context, r *csi.NodePublishVolumeRequ
 		return err
 	}
 	if _, err := os.Stat(req.staging); !isMounted && err != nil {
-		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s: delete the Pods of this node that use it, so that the kubelet stages it again", req.volumeID, req.staging)
+		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s: the kubelet stages it again when no Pod of this node uses it; see %s", req.volumeID, req.staging, block.ManualMount)
 	}
 	if !isMounted || !s.host.HasDevice(staged.number) || s.hasFailed(staged, req.readOnly) {
 		if staged, err = s.restage(ctx, r); err != nil {
@@ -98,22 +99,22 @@ func (s *Service) restage(ctx context.Context, r *csi.NodePublishVolumeRequest) 
 // isMountPublished reports whether the target path has the staged filesystem. It unmounts a stale
 // mount, and one that is writable although the request is read-only. Any other mount is an error.
 func (s *Service) isMountPublished(ctx context.Context, staged mountPoint, req publishRequest) (bool, error) {
-	there, isMounted, err := mountAt(req.path)
+	existing, isMounted, err := mountAt(req.path)
 	switch {
 	case err != nil:
 		return false, err
 	case !isMounted:
 		return false, checkNoSymlink(req.path)
-	case there.number != staged.number && !s.host.HasDevice(there.number):
-		return false, s.unmountStale(ctx, there)
-	case there.number == staged.number && req.readOnly && !there.readOnly:
+	case existing.number != staged.number && !s.host.HasDevice(existing.number):
+		return false, s.unmountStale(ctx, existing)
+	case existing.number == staged.number && req.readOnly && !existing.readOnly:
 		// A bind mount becomes read-only in a second step, before which a process may have died.
 		if err := s.mounter.Unmount(req.path); err != nil {
 			return false, fmt.Errorf("unmount %s, which is not read-only yet: %w", req.path, err)
 		}
 		return false, nil
 	default:
-		return true, checkPublished(there, staged, req)
+		return true, checkPublished(existing, staged, req)
 	}
 }
 
@@ -132,24 +133,23 @@ func (s *Service) checkStagedDevice(volumeID string, staged mountPoint) error {
 	case err != nil:
 		return err
 	case d.Number != staged.number:
-		return wrongDevice(staged.path, staged.number, volumeID, d.Number)
+		return wrongDeviceError(staged.path, staged.number, volumeID, d.Number)
 	}
 	return nil
 }
 
 // checkPublished returns an error if the mount at the target path does not match the request.
-func checkPublished(there, staged mountPoint, req publishRequest) error {
-	if there.number != staged.number {
-		return wrongDevice(req.path, there.number, req.volumeID, staged.number)
+func checkPublished(existing, staged mountPoint, req publishRequest) error {
+	if existing.number != staged.number {
+		return wrongDeviceError(req.path, existing.number, req.volumeID, staged.number)
 	}
-	if there.readOnly != req.readOnly {
-		return errorf(codes.AlreadyExists, "volume %s is published at %s with read-only %t", req.volumeID, req.path, there.readOnly)
+	if existing.readOnly != req.readOnly {
+		return errorf(codes.AlreadyExists, "volume %s is published at %s with read-only %t", req.volumeID, req.path, existing.readOnly)
 	}
 	return nil
 }
 
-// checkSinglePath returns an error if a volume that allows a single path is already published at
-// another one.
+// checkSinglePath returns an error if a ReadWriteOncePod volume is already published at another path.
 func (s *Service) checkSinglePath(req publishRequest, number device.Number) error {
 	if !req.single {
 		return nil
@@ -165,7 +165,7 @@ func (s *Service) checkSinglePath(req publishRequest, number device.Number) erro
 			continue
 		}
 		if m.path != canonical(req.path) {
-			return secondPath(req.volumeID, m.path)
+			return alreadyPublishedError(req.volumeID, m.path)
 		}
 	}
 	return nil

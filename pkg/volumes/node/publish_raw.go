@@ -41,7 +41,7 @@ func (s *Service) bindBlock(ctx context.Context, d device.Disk, req publishReque
 			return err
 		}
 	case req.single:
-		return secondPath(req.volumeID, others[0].path)
+		return alreadyPublishedError(req.volumeID, others[0].path)
 	}
 	if err := createFile(req.path); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (s *Service) isBlockPublished(ctx context.Context, d device.Disk, req publi
 	if err := checkNoSymlink(req.path); err != nil {
 		return false, err
 	}
-	there, isBlock, err := device.NumberAt(req.path)
+	existing, isBlock, err := device.NumberAt(req.path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return false, nil
@@ -68,17 +68,17 @@ func (s *Service) isBlockPublished(ctx context.Context, d device.Disk, req publi
 	switch {
 	case err != nil:
 		return false, err
-	case there == d.Number && isMounted && req.readOnly && !m.readOnly:
+	case existing == d.Number && isMounted && req.readOnly && !m.readOnly:
 		// A bind mount becomes read-only in a second step, before which a process may have died.
 		return false, s.unmount(ctx, req.path)
-	case there == d.Number && !req.readOnly && m.readOnly:
+	case existing == d.Number && !req.readOnly && m.readOnly:
 		return false, errorf(codes.AlreadyExists, "volume %s is published at %s with read-only true", req.volumeID, req.path)
-	case there == d.Number:
+	case existing == d.Number:
 		return true, nil
-	case !isMounted || s.host.HasDevice(there):
-		return false, wrongDevice(req.path, there, req.volumeID, d.Number)
+	case !isMounted || s.host.HasDevice(existing):
+		return false, wrongDeviceError(req.path, existing, req.volumeID, d.Number)
 	}
-	m.number = there
+	m.number = existing
 	return false, s.unmountStale(ctx, m)
 }
 
@@ -91,8 +91,8 @@ func rawMounts(d device.Disk) ([]mountPoint, error) {
 		if filepath.Base(m.root) != filepath.Base(d.Path) || kubeletDeviceMap.MatchString(m.path) {
 			return true
 		}
-		there, isBlock, err := device.NumberAt(m.path)
-		return err != nil || !isBlock || there != d.Number
+		existing, isBlock, err := device.NumberAt(m.path)
+		return err != nil || !isBlock || existing != d.Number
 	}), err
 }
 

@@ -11,10 +11,9 @@ import (
 	"underlay/pkg/volumes/device"
 )
 
-// protectFilesystem sets the device to read-only or writable before its filesystem is inspected. The
-// mount option "ro" is not enough: with it ext3, ext4, xfs and btrfs replay their journal, xfs writes
-// to its log, and ext4 deletes orphans and records errors, all under other nodes that read the same
-// volume.
+// protectFilesystem sets the device to read-only or writable before its filesystem is inspected. The mount option "ro"
+// does not prevent all writes: ext3, ext4, xfs and btrfs still replay their journal, xfs writes to its log, and ext4
+// deletes orphans and records errors. Other nodes may have the same volume mounted meanwhile.
 func (s *Service) protectFilesystem(d device.Disk, req stageRequest) error {
 	if req.readOnly && !s.host.IsReadOnly(d) && device.IsClaimed(d) { // its user may be writing
 		return fmt.Errorf("volume %s is requested read-only, and %s is in use%s: find and stop what uses it with `lsblk %[2]s` on this node", req.volumeID, d.Path, s.host.HeldBy(d))
@@ -22,9 +21,9 @@ func (s *Service) protectFilesystem(d device.Disk, req stageRequest) error {
 	return device.SetReadOnly(d, !req.mayWrite())
 }
 
-// updateProtection sets a device to read-only if it is published as a raw volume for readers only,
-// and to writable if it has a writer or no user. A read-only bind mount does not protect a device.
-// Beside a writer, only the container runtime restricts the readers.
+// updateProtection sets a device to read-only if it is published as a raw volume only for readers, and to writable if
+// it has a writer or no user. This is needed because a read-only bind mount does not prevent writes to a device. If
+// there is also a writer, only the container runtime restricts the readers.
 func updateProtection(d device.Disk) error {
 	published, err := rawMounts(d)
 	if err != nil || len(published) == 0 && device.IsClaimed(d) {
@@ -34,8 +33,8 @@ func updateProtection(d device.Disk) error {
 	return device.SetReadOnly(d, len(published) > 0 && !writer)
 }
 
-// releaseProtection is updateProtection for a device that has lost a user. A failure is only logged:
-// the next user sets what it needs.
+// releaseProtection calls updateProtection after a device has lost a user. A failure is only logged, because the next
+// user sets the mode that it needs.
 func (s *Service) releaseProtection(ctx context.Context, number device.Number) {
 	d, ok := s.host.ByNumber(number)
 	if !ok {

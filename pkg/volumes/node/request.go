@@ -24,8 +24,8 @@ type stageRequest struct {
 	kind     string
 	flags    []string
 	readOnly bool
-	// forReader is true if a read-only publication has caused the request. The volume is staged as
-	// before, since writers may follow.
+	// forReader is true if a read-only NodePublishVolume call stages the volume again. The volume is still staged with
+	// its original mode, because writers may follow.
 	forReader bool
 	// shared is true if another node may have the volume attached.
 	shared bool
@@ -38,8 +38,8 @@ type stageRequest struct {
 	encrypted bool
 }
 
-// mayWrite reports whether the driver may write to the device to make it usable. For a reader it
-// does so only if that cannot happen under the mount of another node.
+// mayWrite reports whether the driver may write to the device to make it usable, for example to replay the journal. For
+// a read-only request it may do so only if no other node can have the volume mounted.
 func (r *stageRequest) mayWrite() bool { return !r.readOnly || !r.shared }
 
 func (r *stageRequest) volume() device.Volume {
@@ -91,8 +91,8 @@ func isShared(publishContext map[string]string, c *csi.VolumeCapability) bool {
 	return c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY
 }
 
-// isCopy reports whether the volume has a source. cinder-csi-plugin only says that the filesystem must
-// grow, which is the case for copies.
+// isCopy reports whether the volume was created from a snapshot, a backup or another volume. cinder-csi-plugin does not
+// set ContextOrigin, but it sets ContextResize for such volumes.
 func isCopy(context map[string]string) bool {
 	return context[block.ContextOrigin] != "" || context[block.ContextResize] == "true"
 }

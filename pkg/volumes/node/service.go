@@ -14,9 +14,10 @@ import (
 	"k8s.io/mount-utils"
 
 	"underlay/internal/backoff"
-	"underlay/internal/blocking"
+	"underlay/internal/cloud"
 	"underlay/internal/keylock"
 	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/blocking"
 	"underlay/pkg/volumes/device"
 	"underlay/pkg/volumes/metadata"
 )
@@ -76,8 +77,8 @@ func New(host device.Host, meta Metadata, o Options) (*Service, error) {
 	return &Service{host: host, metadata: meta, options: o, tools: device.NewTools(), mounter: device.NewMounter()}, nil
 }
 
-// lock locks a volume for one request. The kubelet repeats a request that it has cut off while
-// the first one still runs: the second gets Aborted.
+// lock locks a volume for one request. If the kubelet retries after a timeout while the first request is still running,
+// the second gets Aborted.
 func (s *Service) lock(volumeID string) (unlock func(), err error) {
 	unlock, ok := s.locks.TryLock(volumeID)
 	if !ok {
@@ -115,7 +116,7 @@ func (s *Service) NodeGetInfo(ctx context.Context, _ *csi.NodeGetInfoRequest) (*
 	segments := map[string]string{}
 	maps.Copy(segments, s.options.Segments)
 	if s.options.Zone {
-		segments[block.TopologyZone] = block.ZoneLabel(cmp.Or(machine.Zone, block.DefaultZone))
+		segments[block.TopologyZone] = cloud.VolumeZoneValue(cmp.Or(machine.Zone, block.DefaultZone))
 	}
 	if len(segments) > 0 {
 		answer.AccessibleTopology = &csi.Topology{Segments: segments}

@@ -13,9 +13,9 @@ import (
 	"underlay/pkg/volumes/device"
 )
 
-// releaseTimeout is how long a volume stays on this node, over several calls, while another mount
-// namespace has its filesystem. That is enough for a container that is ending. One that has mounted
-// the kubelet's folder without propagation never lets go, and must not keep the volume from its Pod.
+// releaseTimeout is how long NodeUnstageVolume keeps failing while another mount namespace still has the filesystem.
+// That is enough for a container that is terminating. A container that has mounted the kubelet's directory without
+// mount propagation never releases the filesystem, and must not keep the volume from moving to another node.
 const releaseTimeout = 30 * time.Second
 
 // unmountedFilesystem is a writable filesystem that was unmounted from its staging path.

@@ -1,11 +1,12 @@
-// Package verdict has the decision table of the CSI controller service: the state of a volume, of
-// its attachment and of the servers decides whether to act, to wait, to remove something failed, or
-// to refuse.
+// Package verdict has the decision table of the CSI controller service. Given the state of a volume, of its attachment
+// and of the servers involved, Decide returns a Verdict: the RPC is done, makes its request, waits, removes a failed
+// object, or returns an error.
 //
-// A Remedy is the way out of a state that does not end by itself.
+// The package also has the advice for users about states that may not end by themselves. Such advice is called a
+// Remedy, and appears after "Fix:" in errors and events.
 //
-// The table is data, and the decision is a pure function that covers every state, also a status
-// that is unknown here. docs/developing/volume-decisions.md is generated from it.
+// The table is data, and Decide is a pure function that covers every state, including statuses that the driver does not
+// know. docs/developing/volume-decisions.md is generated from the table.
 package verdict
 
 import (
@@ -13,11 +14,11 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"underlay/internal/hypervisor"
+	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
 )
 
-// Question is what an RPC needs to know about one object.
+// Question selects a section of the table. It names an RPC and the object whose state the RPC examines.
 type Question string
 
 // The questions, in the order of the documentation.
@@ -39,88 +40,70 @@ const (
 	GroupSnapshotVolumes Question = "CreateVolumeGroupSnapshot: each volume"
 )
 
-// Questions returns all questions in the order of the documentation.
-func Questions() []Question {
-	return []Question{
-		CreateVolume, SourceVolume, SourceSnapshot, DeleteVolume, Publish, Unpublish, Expand, Modify,
-		CreateSnapshot, CreateBackup, SnapshotVolume, DeleteSnapshot, CreateGroupSnapshot, GroupSnapshotVolumes, DeleteGroupSnapshot,
-	}
-}
+// AttachmentState says where a volume is attached, relative to the server that the RPC names.
+type AttachmentState string
 
-// Attachment is where a volume is attached, relative to the server that the RPC names.
-type Attachment string
-
-// The possible attachments.
+// The attachment states. Their values appear in the documentation.
 const (
-	// NotAttached: Cinder shows no attachment.
-	NotAttached Attachment = "nowhere"
-	// AttachedHere: Cinder shows an attachment to the server.
-	AttachedHere Attachment = "here"
-	// AttachedElsewhere: Cinder shows attachments to other servers only, and the volume allows one at a
-	// time.
-	AttachedElsewhere Attachment = "elsewhere"
-	// Shared: Cinder shows attachments to other servers only, and the volume allows several at a
-	// time.
-	Shared Attachment = "shared elsewhere"
-	// Pending: Nova lists the volume as attached to the server, Cinder shows no attachment to it.
-	Pending Attachment = "with Nova only"
-	// Stale: Cinder has an attachment to the server that Nova does not know.
-	Stale Attachment = "with Cinder only"
-	// AttachRequested: the response to an attach request was lost, and neither Nova nor Cinder shows an
-	// attachment.
-	AttachRequested Attachment = "asked for"
+	// NotAttached means that Cinder reports no attachment.
+	NotAttached AttachmentState = "nowhere"
+	// AttachedHere means that Cinder reports an attachment to the server.
+	AttachedHere AttachmentState = "here"
+	// AttachedElsewhere means that Cinder reports attachments only to other servers, and the volume allows one server
+	// at a time.
+	AttachedElsewhere AttachmentState = "elsewhere"
+	// SharedElsewhere means that Cinder reports attachments only to other servers, and the volume allows several
+	// servers at a time.
+	SharedElsewhere AttachmentState = "shared elsewhere"
+	// OnlyInNova means that Nova lists the volume as attached to the server, but Cinder reports no such attachment.
+	OnlyInNova AttachmentState = "with Nova only"
+	// OnlyInCinder means that Cinder has an attachment to the server, but Nova does not.
+	OnlyInCinder AttachmentState = "with Cinder only"
+	// AttachRequested means that the response to an attach request was lost, and neither Nova nor Cinder reports an
+	// attachment yet.
+	AttachRequested AttachmentState = "asked for"
 )
 
-// Attachments returns all possible attachments.
-func Attachments() []Attachment {
-	return []Attachment{NotAttached, AttachedHere, AttachedElsewhere, Shared, Pending, Stale, AttachRequested}
-}
+// ServerState summarizes whether Nova can attach volumes to a server and detach them. The controller reads the server
+// only if the state of the volume is not enough for a decision.
+type ServerState string
 
-// Server is the state of a server as far as it matters for attachments. Nova is asked only if the
-// rest does not decide.
-type Server string
-
-// The possible states of a server.
+// The server states. Their values appear in error messages and in the documentation.
 const (
-	// ServerUnchecked: Nova was not asked.
-	ServerUnchecked Server = ""
-	// ServerReady: Nova can attach and detach volumes.
-	ServerReady Server = "able"
-	// Building: the server is being built.
-	Building Server = "building"
-	// Offloaded: the server is shelved and on no hypervisor. Nova attaches and detaches at once and
-	// keeps the volumes reserved; Cinder does not show for which server.
-	Offloaded Server = "shelved"
-	// Stuck: the server is in ERROR or another state in which Nova neither attaches nor detaches.
-	Stuck Server = "stuck"
-	// Down: the hypervisor of the server does not respond.
-	Down Server = "hypervisor down"
-	// Gone: Nova responds with 404.
-	Gone Server = "gone"
+	// ServerUnchecked means that the server was not read from Nova.
+	ServerUnchecked ServerState = ""
+	// ServerReady means that Nova can attach and detach volumes.
+	ServerReady ServerState = "able"
+	// ServerBuilding means that the server is being built.
+	ServerBuilding ServerState = "building"
+	// ServerOffloaded means that the server is shelved and on no hypervisor. Nova attaches and detaches immediately.
+	// The attached volumes stay in the status reserved, and do not list the server.
+	ServerOffloaded ServerState = "shelved"
+	// ServerStuck means that the server is in ERROR, or in another status in which Nova neither attaches nor detaches.
+	ServerStuck ServerState = "stuck"
+	// HypervisorDown means that the hypervisor of the server does not respond.
+	HypervisorDown ServerState = "hypervisor down"
+	// ServerGone means that the server was deleted.
+	ServerGone ServerState = "gone"
 )
 
-// Servers returns all possible states of a server.
-func Servers() []Server {
-	return []Server{ServerUnchecked, ServerReady, Building, Offloaded, Stuck, Down, Gone}
-}
-
-// Classify returns the state of a server (nova/compute/api.py, attach_volume and detach_volume,
-// check_instance_state). The zero value is ServerUnchecked.
-func Classify(s block.Server) Server {
+// ServerStateOf returns the state of a server (nova/compute/api.py, attach_volume and detach_volume,
+// check_instance_state). For the zero block.Server it returns ServerUnchecked.
+func ServerStateOf(s block.Server) ServerState {
 	switch s.Status {
 	case "":
 		return ServerUnchecked
 	case block.ServerGone, block.ServerDeleted:
-		return Gone
+		return ServerGone
 	case block.ServerBuild:
-		return Building
+		return ServerBuilding
 	case block.ServerShelvedOffloaded:
-		return Offloaded
+		return ServerOffloaded
 	case block.ServerError, block.ServerSuspended, block.ServerRescue:
-		return Stuck
+		return ServerStuck
 	default:
-		if hypervisor.IsDown(s.HostStatus) {
-			return Down
+		if cloud.IsHostDown(s.HostStatus) {
+			return HypervisorDown
 		}
 		return ServerReady
 	}
@@ -131,10 +114,10 @@ type Facts struct {
 	// Status is the status of the volume, snapshot, backup or group snapshot.
 	Status string
 	// Attachment is set for Publish, Unpublish, DeleteVolume and Expand.
-	Attachment Attachment
-	// Server is the state of the server that the RPC names, Holder that of another one that has the
-	// volume.
-	Server, Holder Server
+	Attachment AttachmentState
+	// Server is the state of the server that the RPC names. Holder is the state of another server to which the volume
+	// is attached, or for which it is reserved.
+	Server, Holder ServerState
 }
 
 // Action is the next step of an RPC.
@@ -142,15 +125,15 @@ type Action string
 
 // The possible steps.
 const (
-	// Done: the object is in the requested state.
+	// Done means that the object is in the requested state.
 	Done Action = "done"
-	// Act: make the request that the RPC is for.
+	// Act means that the RPC sends its request to the cloud, for example to create or attach the volume.
 	Act Action = "act"
-	// Wait: the state is changing by itself; check it again after that.
+	// Wait means that the state is changing by itself. The RPC waits and then decides again.
 	Wait Action = "wait"
-	// Clear: remove a failed or orphaned object, then check again.
+	// Clear means that the RPC removes a failed or orphaned object and then decides again.
 	Clear Action = "clear"
-	// Refuse: return Code and Reason.
+	// Refuse means that the RPC returns an error with the Code and Reason of the verdict.
 	Refuse Action = "refuse"
 )
 
@@ -163,13 +146,13 @@ type Verdict struct {
 	Reason string
 }
 
-// Row is one rule. A nil list matches anything.
+// Row is one rule of the table: its Verdict applies if the facts match all of its lists. A nil list matches anything.
 type Row struct {
 	Question   Question
 	Status     []string
-	Attachment []Attachment
-	Server     []Server
-	Holder     []Server
+	Attachment []AttachmentState
+	Server     []ServerState
+	Holder     []ServerState
 	Verdict
 }
 
@@ -190,15 +173,4 @@ func Decide(q Question, f Facts) Verdict {
 	}
 	// Unreachable: every question ends with a row that matches anything, which a test checks.
 	return Verdict{Action: Refuse, Code: codes.Aborted, Reason: "the driver has no rule for this state"}
-}
-
-// Rows returns the rules of a question in the order in which they are tried.
-func Rows(q Question) []Row {
-	var rows []Row
-	for _, r := range table {
-		if r.Question == q {
-			rows = append(rows, r)
-		}
-	}
-	return rows
 }

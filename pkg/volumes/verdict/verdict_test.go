@@ -34,9 +34,9 @@ func statuses(q verdict.Question) []string {
 // each calls f with all facts of a question that can be told apart.
 func each(q verdict.Question, f func(verdict.Facts)) {
 	for _, status := range append(statuses(q), "a status of tomorrow") {
-		for _, a := range verdict.Attachments() {
-			for _, s := range verdict.Servers() {
-				for _, h := range verdict.Servers() {
+		for _, a := range verdict.AttachmentStates() {
+			for _, s := range verdict.ServerStates() {
+				for _, h := range verdict.ServerStates() {
 					f(verdict.Facts{Status: status, Attachment: a, Server: s, Holder: h})
 				}
 			}
@@ -95,7 +95,7 @@ func TestVerdict_EveryRowReached(t *testing.T) {
 
 func TestVerdict_AttachedNeverDeleted(t *testing.T) {
 	each(verdict.DeleteVolume, func(f verdict.Facts) {
-		attached := slices.Contains([]verdict.Attachment{verdict.AttachedHere, verdict.AttachedElsewhere, verdict.Shared, verdict.Stale}, f.Attachment)
+		attached := slices.Contains([]verdict.AttachmentState{verdict.AttachedHere, verdict.AttachedElsewhere, verdict.SharedElsewhere, verdict.OnlyInCinder}, f.Attachment)
 		if attached && verdict.Decide(verdict.DeleteVolume, f).Action == verdict.Act {
 			t.Errorf("deleted with %+v", f)
 		}
@@ -150,7 +150,7 @@ func TestVerdict_NoSecondAttachment(t *testing.T) {
 			t.Errorf("attached with %+v", f)
 		}
 		free := f.Status == string(block.StatusAvailable) && f.Attachment == verdict.NotAttached
-		shared := f.Status == string(block.StatusInUse) && f.Attachment == verdict.Shared
+		shared := f.Status == string(block.StatusInUse) && f.Attachment == verdict.SharedElsewhere
 		if v.Action == verdict.Act && !free && !shared {
 			t.Errorf("asked for again with %+v", f)
 		}
@@ -162,8 +162,8 @@ func TestVerdict_LiveServerUntouched(t *testing.T) {
 		each(q, func(f verdict.Facts) {
 			v := verdict.Decide(q, f)
 			// Cinder tells of none that failed, and Nova has it at the server that asks for it.
-			failed := f.Status == string(block.StatusErrorAttaching) && f.Attachment == verdict.Pending
-			gone := f.Server == verdict.Gone || f.Holder == verdict.Gone || f.Attachment == verdict.Stale
+			failed := f.Status == string(block.StatusErrorAttaching) && f.Attachment == verdict.OnlyInNova
+			gone := f.Server == verdict.ServerGone || f.Holder == verdict.ServerGone || f.Attachment == verdict.OnlyInCinder
 			if v.Action == verdict.Clear && !failed && !gone {
 				t.Errorf("%s clears with %+v", q, f)
 			}
@@ -172,17 +172,17 @@ func TestVerdict_LiveServerUntouched(t *testing.T) {
 }
 
 func TestServers_Classified(t *testing.T) {
-	tests := map[verdict.Server][]block.Server{
-		verdict.ServerReady: {{Status: block.ServerActive, HostStatus: "UP"}, {Status: block.ServerPaused}, {Status: block.ServerStopped}, {Status: block.ServerShelved}},
-		verdict.Offloaded:   {{Status: block.ServerShelvedOffloaded, HostStatus: "UP"}},
-		verdict.Building:    {{Status: block.ServerBuild}},
-		verdict.Stuck:       {{Status: block.ServerError, HostStatus: "DOWN"}, {Status: block.ServerSuspended}, {Status: block.ServerRescue}},
-		verdict.Down:        {{Status: block.ServerActive, HostStatus: "DOWN"}, {Status: block.ServerActive, HostStatus: "UNKNOWN"}},
-		verdict.Gone:        {{Status: block.ServerGone}, {Status: block.ServerDeleted}},
+	tests := map[verdict.ServerState][]block.Server{
+		verdict.ServerReady:     {{Status: block.ServerActive, HostStatus: "UP"}, {Status: block.ServerPaused}, {Status: block.ServerStopped}, {Status: block.ServerShelved}},
+		verdict.ServerOffloaded: {{Status: block.ServerShelvedOffloaded, HostStatus: "UP"}},
+		verdict.ServerBuilding:  {{Status: block.ServerBuild}},
+		verdict.ServerStuck:     {{Status: block.ServerError, HostStatus: "DOWN"}, {Status: block.ServerSuspended}, {Status: block.ServerRescue}},
+		verdict.HypervisorDown:  {{Status: block.ServerActive, HostStatus: "DOWN"}, {Status: block.ServerActive, HostStatus: "UNKNOWN"}},
+		verdict.ServerGone:      {{Status: block.ServerGone}, {Status: block.ServerDeleted}},
 	}
 	for want, servers := range tests {
 		for _, server := range servers {
-			if got := verdict.Classify(server); got != want {
+			if got := verdict.ServerStateOf(server); got != want {
 				t.Errorf("%+v: got %s, want %s", server, got, want)
 			}
 		}

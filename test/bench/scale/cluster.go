@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,6 +25,9 @@ import (
 
 // patience bounds every wait.
 const patience = time.Hour
+
+// pollInterval is the time between two checks of a condition.
+const pollInterval = 500 * time.Millisecond
 
 // maxNodes is the number of pod CIDRs in clusterCIDR.
 const maxNodes = 8192
@@ -49,6 +51,8 @@ type cluster struct {
 	left     int          // nodes that are gone
 	joined   int
 	nodes    *nodeWatch
+	// departure is set by a phase in which nodes leave.
+	departure *departure
 }
 
 func (c *cluster) say(what string) {
@@ -136,6 +140,7 @@ func (c *cluster) configure() error {
 		text = append(text, "address-pairs-only=true\nallow-cluster-cidr=true\n"...)
 	}
 	text = fmt.Appendf(text, "\n[LoadBalancer]\nmanage-security-groups=%t\ncreate-monitor=%t\n", c.settings.groups, c.settings.monitors)
+	text = fmt.Appendf(text, "max-member-nodes=%d\n", c.settings.memberNodes)
 	return os.WriteFile(c.CloudConfPath(), text, 0o600)
 }
 
@@ -170,7 +175,7 @@ func (c *cluster) lead(ctx context.Context) error {
 func (c *cluster) add(ctx context.Context, nodes int) error {
 	for range nodes {
 		c.joined++
-		if _, err := c.Join(ctx, fmt.Sprintf("node-%d", c.joined)); err != nil {
+		if _, err := c.Join(ctx, nodeName(c.joined)); err != nil {
 			return err
 		}
 	}
@@ -205,9 +210,9 @@ func (c *cluster) checkPairs(ctx context.Context) error {
 	return nil
 }
 
-// until polls a condition twice a second.
+// until polls a condition.
 func until(ctx context.Context, what string, good func(ctx context.Context) (bool, error)) error {
-	if err := wait.PollUntilContextTimeout(ctx, 500*time.Millisecond, patience, true, good); err != nil {
+	if err := wait.PollUntilContextTimeout(ctx, pollInterval, patience, true, good); err != nil {
 		return fmt.Errorf("wait until %s: %w", what, err)
 	}
 	return nil
@@ -242,6 +247,8 @@ func (c *cluster) serveAll(ctx context.Context) error {
 	})
 }
 
+func nodeName(i int) string { return fmt.Sprintf("node-%d", i) }
+
 func serviceName(i int) string { return fmt.Sprintf("web-%03d", i) }
 
 func (c *cluster) deleteService(ctx context.Context) error {
@@ -265,44 +272,6 @@ func (c *cluster) rest(ctx context.Context) error {
 	case <-time.After(c.settings.rest):
 		return nil
 	}
-}
-
-func (c *cluster) join(ctx context.Context) error {
-	if err := c.add(ctx, c.settings.joining); err != nil {
-		return err
-	}
-	return c.members(ctx)
-}
-
-func (c *cluster) leave(ctx context.Context) error {
-	for range c.settings.joining {
-		c.left++
-		if err := c.Leave(ctx, fmt.Sprintf("node-%d", c.left)); err != nil {
-			return err
-		}
-	}
-	return c.members(ctx)
-}
-
-// members waits until all nodes are routed, and members of every pool.
-func (c *cluster) members(ctx context.Context) error {
-	if err := c.settle(ctx); err != nil {
-		return err
-	}
-	c.say("the routes are right")
-	return until(ctx, "every pool has the nodes", func(context.Context) (bool, error) {
-		for _, b := range c.Cloud.LoadBalancers() {
-			if !strings.HasPrefix(b.Name, "kube_service_") {
-				continue
-			}
-			for _, pool := range b.Pools {
-				if b.ProvisioningStatus != "ACTIVE" || len(pool.Members) != c.joined-c.left {
-					return false, nil
-				}
-			}
-		}
-		return true, nil
-	})
 }
 
 // restart restarts the controller manager and waits until it has asked Octavia.

@@ -21,6 +21,7 @@ import (
 // settings are the flags.
 type settings struct {
 	services, nodes, ports, joining    int
+	memberNodes                        int
 	others                             cloudtest.Crowd
 	groups, monitors, allowClusterCIDR bool
 	rest, create, update, quiet        time.Duration
@@ -42,8 +43,9 @@ func run(ctx context.Context) error {
 	var s settings
 	flag.IntVar(&s.services, "services", 500, "How many Services of type LoadBalancer.")
 	flag.IntVar(&s.nodes, "nodes", 50, "How many nodes.")
-	flag.IntVar(&s.joining, "join", 1, "How many nodes join later, and how many then leave.")
+	flag.IntVar(&s.joining, "join", 1, "How many nodes join later, and how many then leave. Those in the most pools leave.")
 	flag.IntVar(&s.ports, "ports", 2, "How many ports a Service has.")
+	flag.IntVar(&s.memberNodes, "max-member-nodes", 25, "How many nodes a pool takes; 0 lifts the limit.")
 	flag.BoolVar(&s.groups, "security-groups", false, "Turn manage-security-groups on.")
 	flag.BoolVar(&s.monitors, "monitors", false, "Turn create-monitor on.")
 	flag.BoolVar(&s.allowClusterCIDR, "allow-cluster-cidr", false, "Turn address-pairs-only and allow-cluster-cidr on.")
@@ -61,6 +63,9 @@ func run(ctx context.Context) error {
 	flag.Parse()
 	if s.services < 0 || s.nodes < 2 || s.joining < 1 || s.nodes+s.joining > maxNodes || s.ports < 1 || s.services*s.ports > 2500 || flag.NArg() > 0 {
 		return fmt.Errorf("there must be a port, two nodes and a joining node or more, at most %d nodes and 2500 ports in all, and no arguments", maxNodes)
+	}
+	if s.memberNodes < 0 {
+		return errors.New("-max-member-nodes must not be negative")
 	}
 	dir, err := os.MkdirTemp("", "underlay-scale-")
 	if err != nil {

@@ -23,12 +23,16 @@ type nodeWatch struct {
 	mu sync.Mutex
 	// usableSince is when each node first accepted pods.
 	usableSince map[string]time.Time
+	// deleted is when each Node was deleted.
+	deleted map[string]time.Time
 }
 
 func (c *cluster) watchNodes(ctx context.Context) (*nodeWatch, error) {
 	informer := informers.NewSharedInformerFactory(c.Client, 0).Core().V1().Nodes().Informer()
-	w := &nodeWatch{store: informer.GetStore(), usableSince: map[string]time.Time{}}
-	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: w.observe, UpdateFunc: func(_, after any) { w.observe(after) }})
+	w := &nodeWatch{store: informer.GetStore(), usableSince: map[string]time.Time{}, deleted: map[string]time.Time{}}
+	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc: w.observe, UpdateFunc: func(_, after any) { w.observe(after) }, DeleteFunc: w.observeDeletion,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("watch nodes: %w", err)
 	}
@@ -42,6 +46,41 @@ func (w *nodeWatch) observe(object any) {
 	if node, ok := object.(*corev1.Node); ok && usable(node) && w.usableSince[node.Name].IsZero() {
 		w.usableSince[node.Name] = time.Now()
 	}
+}
+
+func (w *nodeWatch) observeDeletion(object any) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if name, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil {
+		w.deleted[name] = time.Now()
+	}
+}
+
+// deletedAt returns when a Node was deleted, or the present time if that event is still to come.
+func (w *nodeWatch) deletedAt(name string) time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if at, found := w.deleted[name]; found {
+		return at
+	}
+	return time.Now()
+}
+
+// addresses returns the internal address of each node, by name.
+func (w *nodeWatch) addresses() map[string]string {
+	addresses := map[string]string{}
+	for _, object := range w.store.List() {
+		node, ok := object.(*corev1.Node)
+		if !ok {
+			continue
+		}
+		for _, address := range node.Status.Addresses {
+			if address.Type == corev1.NodeInternalIP {
+				addresses[node.Name] = address.Address
+			}
+		}
+	}
+	return addresses
 }
 
 // usable reports whether the scheduler can place an ordinary pod on the node.

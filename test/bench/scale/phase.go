@@ -28,7 +28,21 @@ type phase struct {
 	Memory float64 `json:"memory_mib"`
 	Own    float64 `json:"own_mib"`
 	Peak   float64 `json:"peak_mib"`
+	// Departure is set if nodes have left.
+	Departure *departure `json:"departure,omitempty"`
 	counts
+}
+
+// departure is how quickly deleted nodes left the pools.
+type departure struct {
+	// Members is the number of deleted nodes that were in a pool.
+	Members int `json:"members"`
+	// Seconds is the longest time from the deletion of a Node until it was in no pool.
+	Seconds float64 `json:"seconds"`
+}
+
+func (d *departure) String() string {
+	return fmt.Sprintf("%d of the deleted nodes were members, for at most %.0f s after the deletion of their Node", d.Members, d.Seconds)
 }
 
 // counts are all calls that the cloud has received in a phase, until it was quiet.
@@ -76,6 +90,9 @@ func (c *cluster) measure(ctx context.Context, name string, run func(context.Con
 	done := phase{
 		Name: name, Seconds: ended(calls, began).Seconds(),
 		CPU: after.CPU - before.CPU, Memory: after.Memory, Own: after.Own, Peak: after.Peak, counts: count(calls),
+	}
+	if done.Departure, c.departure = c.departure, nil; done.Departure != nil {
+		c.say(done.Departure.String())
 	}
 	if done.FirstUsable, done.LastUsable = c.nodes.usableAfter(began); done.LastUsable > 0 {
 		c.say(done.describeUsable())
@@ -165,6 +182,9 @@ func table(phases []phase) string {
 	for i := range phases {
 		if phases[i].LastUsable > 0 {
 			fmt.Fprintln(&b, phases[i].describeUsable())
+		}
+		if phases[i].Departure != nil {
+			fmt.Fprintln(&b, phases[i].Departure)
 		}
 	}
 	return b.String()

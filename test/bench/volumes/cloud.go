@@ -39,7 +39,14 @@ type testCloud struct {
 	url   string
 	close func()
 	nodes []string
+	// kubeconfig is that of the cluster on these nodes. It is empty if there is none.
+	kubeconfig string
 }
+
+// zone is the availability zone of all servers.
+const zone = "nova"
+
+func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }
 
 func openCloud(nodes int) *testCloud {
 	cloud := simulator.New(simulator.Options{})
@@ -49,7 +56,7 @@ func openCloud(nodes int) *testCloud {
 		w.SetVolumeQuota("", resource, -1)
 	}
 	for i := range nodes {
-		w.nodes = append(w.nodes, w.AddServer(simulator.ServerSpec{Name: fmt.Sprintf("node-%d", i+1)}).ID)
+		w.nodes = append(w.nodes, w.AddServer(simulator.ServerSpec{Name: nodeName(i), Zone: zone}).ID)
 	}
 	return w
 }

@@ -16,10 +16,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"underlay/internal/localport"
 	"underlay/internal/testing/process"
+	"underlay/sandbox/localport"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -53,7 +54,7 @@ func startDriver(ctx context.Context, s settings, w *testCloud, dir, name string
 		return nil, err
 	}
 	address := port.Loopback()
-	conf, socket := filepath.Join(dir, "cloud.conf"), filepath.Join(dir, "csi.sock")
+	conf, socket := filepath.Join(dir, "cloud.conf"), socketIn(dir)
 	if err := os.WriteFile(conf, []byte(w.CloudConf(w.url)), 0o600); err != nil {
 		return nil, err
 	}
@@ -68,9 +69,14 @@ func startDriver(ctx context.Context, s settings, w *testCloud, dir, name string
 		return nil, err
 	}
 	args = append(args, "--metadata-url="+simulator.MetadataURL(w.url, w.nodes[0]))
+	if w.kubeconfig != "" {
+		args = append(args, "--kubeconfig="+w.kubeconfig)
+	}
 	d.cmd = exec.CommandContext(context.WithoutCancel(ctx), s.driver, args...)
 	d.cmd.Stdout, d.cmd.Stderr = d.log, d.log
-	d.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OS_") || strings.HasPrefix(v, "GO") })
+	d.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "OS_") || strings.HasPrefix(v, "GO") || strings.HasPrefix(v, "KUBECONFIG=")
+	})
 	if err := d.cmd.Start(); err != nil {
 		return nil, errors.Join(err, d.log.Close())
 	}
@@ -84,23 +90,34 @@ func startDriver(ctx context.Context, s settings, w *testCloud, dir, name string
 	return d, nil
 }
 
+func socketIn(dir string) string { return filepath.Join(dir, "csi.sock") }
+
+// containersOf returns the containers of the first object of a manifest. There is at least one.
+func containersOf(folder, name string) ([]v1.Container, error) {
+	text, err := os.ReadFile(filepath.Join(folder, name))
+	if err != nil {
+		return nil, err
+	}
+	var object appsv1.DaemonSet // a Deployment has its template in the same place
+	first, _, _ := strings.Cut(string(text), "\n---\n")
+	if err := yaml.Unmarshal([]byte(first), &object); err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	containers := object.Spec.Template.Spec.Containers
+	if len(containers) == 0 {
+		return nil, fmt.Errorf("%s has no container", name)
+	}
+	return containers, nil
+}
+
 // argsOf are the arguments of the first container of manifests. Those that say
 // which service is not provided are left out where both are.
 func argsOf(folder string, manifests []string, replaced map[string]string) ([]string, error) {
 	var args []string
 	for _, name := range manifests {
-		text, err := os.ReadFile(filepath.Join(folder, name))
+		containers, err := containersOf(folder, name)
 		if err != nil {
 			return nil, err
-		}
-		var workload appsv1.DaemonSet // a Deployment has its template in the same place
-		first, _, _ := strings.Cut(string(text), "\n---\n")
-		if err := yaml.Unmarshal([]byte(first), &workload); err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
-		}
-		containers := workload.Spec.Template.Spec.Containers
-		if len(containers) == 0 {
-			return nil, fmt.Errorf("%s has no container", name)
 		}
 		for _, arg := range containers[0].Args {
 			key, _, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")

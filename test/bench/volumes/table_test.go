@@ -53,7 +53,7 @@ func TestTables_WrittenToPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := writeInto(page, "new\n"); err != nil {
+		if err := writeBetween(page, tablesBegin, "new\n"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -64,7 +64,7 @@ func TestTables_WrittenToPage(t *testing.T) {
 	if err := os.WriteFile(page, []byte("no marks\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeInto(page, "new\n"); err == nil {
+	if err := writeBetween(page, tablesBegin, "new\n"); err == nil {
 		t.Error("a page without marks was written")
 	}
 }
@@ -72,8 +72,47 @@ func TestTables_WrittenToPage(t *testing.T) {
 // The page of the documentation has the marks.
 func TestTables_PageMarkers(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/developing/performance.md")
-	if err != nil || !strings.Contains(string(text), tablesBegin) || !strings.Contains(string(text), tablesEnd) {
-		t.Errorf("got %v and\n%s", err, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, mark := range []string{tablesBegin, sidecarsBegin, tablesEnd} {
+		if !strings.Contains(string(text), mark) {
+			t.Errorf("the page lacks %q", mark)
+		}
+	}
+}
+
+func TestTables_OnlySidecarsKeepsOtherTables(t *testing.T) {
+	const kept = tablesBegin + "driver\n" + tablesEnd + sidecarsBegin
+	page := filepath.Join(t.TempDir(), "page.md")
+	if err := os.WriteFile(page, []byte(kept+"old\n"+tablesEnd), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := (figures{Claims: 30, WithSidecars: sample.Operations}).writeInto(page); err != nil {
+		t.Fatal(err)
+	}
+	got, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{kept + "\n| Operation on 30 PVCs |", "| attach | 2, 1 | 0.7 | 6, 1 | 4.8 |\n\n" + tablesEnd} {
+		if !strings.Contains(string(got), want) {
+			t.Errorf("no %q in\n%s", want, got)
+		}
+	}
+}
+
+func TestSidecarArguments_MatchManifests(t *testing.T) {
+	all, err := sidecarArgs("../../../manifests/csi", "/tmp/s", "/tmp/k")
+	if err != nil || len(all) != 4 {
+		t.Fatalf("got %q, %v, want four sidecars", all, err)
+	}
+	for name, args := range all {
+		for _, want := range []string{"--timeout=3m", "--leader-election", "--csi-address=/tmp/s", "--kubeconfig=/tmp/k"} {
+			if !slices.Contains(args, want) {
+				t.Errorf("%s lacks %s: %q", name, want, args)
+			}
+		}
 	}
 }
 

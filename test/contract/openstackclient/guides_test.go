@@ -15,10 +15,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/cli/explain"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/config"
-	"underlay/pkg/explain"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
@@ -51,19 +51,22 @@ func (l *commandLine) shell(t *testing.T, block string) string {
 func TestGuides_Credentials(t *testing.T) {
 	needClient(t)
 	const create = "openstack application credential create"
-	rotate := guide.Block(t, "rotate-credentials.md", "Rotate credentials", create)
 	const credentials = "create-a-credential.md"
+	first := guide.Block(t, credentials, "Create an application credential", create)
+	writeRules, _, _ := strings.Cut(first, "\n")
+	rotate := writeRules + "\n" + guide.Block(t, "rotate-credentials.md", "Rotate credentials", create)
+	withTLS := strings.Replace(first, " > rules.json", " manifests/examples/access-rules-tls.json > rules.json", 1)
 	for name, c := range map[string]struct {
 		commands     string
 		uses         string
 		serviceTypes map[string]string
 	}{
-		"deploy": {commands: guide.Block(t, credentials, "Create an application credential", create), uses: "nodes balancers volumes"},
+		"deploy": {commands: first, uses: "nodes balancers volumes"},
 		"deploy without rules": {
 			guide.Block(t, credentials, "Access rules", "without-rules"), "nodes balancers certificates volumes",
 			map[string]string{"compute": "", "load-balancer": "", "key-manager": "", "block-storage": "volume"},
 		},
-		"combined": {commands: guide.Block(t, credentials, "Access rules", "jq"), uses: "nodes balancers certificates volumes"},
+		"combined": {commands: withTLS, uses: "nodes balancers certificates volumes"},
 		"volumes":  {guide.Block(t, credentials, "Use a separate credential for the CSI driver", create), "volumes", map[string]string{"block-storage": "volumev3"}},
 		"rotate":   {commands: rotate, uses: "nodes balancers volumes"},
 	} {
@@ -106,7 +109,7 @@ func (l *commandLine) use(ctx context.Context, account config.Global, feature st
 // In a security group with only the rule for pods, each of the documented ways lets the first Service's load balancer in.
 func TestGuides_FirstService(t *testing.T) {
 	needClient(t)
-	forPods, _, _ := strings.Cut(guide.Block(t, "share-a-router.md", "Network requirements", "security group"), "\n")
+	forPods, _, _ := strings.Cut(guide.Block(t, "route-pod-traffic.md", "Network requirements", "security group"), "\n")
 	_, managed, _ := strings.Cut(guide.Block(t, "deploy.md", "Create cloud.conf", "[LoadBalancer]"), "[LoadBalancer]")
 	for provider, rules := range map[string]string{
 		"amphora": guide.Block(t, "expose-a-service.md", "Security groups", "10.0.0.0/24"),
@@ -175,8 +178,8 @@ func (l *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 func TestGuides_RulesBetweenNodes(t *testing.T) {
 	needClient(t)
 	w := newCommandLine(t)
-	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "share-a-router.md", "Network requirements", "security group")+
-		guide.Block(t, "route-by-the-network-plugin.md", "Security groups", "security group"))
+	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "route-pod-traffic.md", "Network requirements", "security group")+
+		guide.Block(t, "use-native-routing.md", "Security groups", "security group"))
 	groups, err := cloudtest.Client(t, w.cloud, openstack.New, session.Options{}).SecurityGroups(t.Context(), "nodes")
 	if err != nil || len(groups) != 1 {
 		t.Fatalf("got %v, %v; want one group", groups, err)

@@ -56,7 +56,7 @@ func TestWayOut_ClearsMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := strings.TrimSpace(w.run(t, "volume", "create", "--size", "1", "-f", "value", "-c", "id", "data"))
-	if err := cinder.SetMetadata(t.Context(), id, map[string]string{block.MetadataHolder: "pv-" + id, "cinder.csi.openstack.org/encryption": "required"}); err != nil {
+	if err := cinder.SetMetadata(t.Context(), id, map[string]string{block.MetadataHandedOverTo: "pv-" + id, "cinder.csi.openstack.org/encryption": "required"}); err != nil {
 		t.Fatal(err)
 	}
 	retype := func(ctx context.Context) error {

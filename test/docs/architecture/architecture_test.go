@@ -9,6 +9,7 @@ import (
 	"io"
 	"os/exec"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -23,7 +24,46 @@ type rule struct {
 	breakage     string   // what goes wrong when the rule is broken
 }
 
-var rules = []rule{
+// layers are the top-level folders. A package imports only from its own layer and from later ones.
+var layers = [][]string{{"cmd", "hack", "test"}, {"sandbox"}, {"cli"}, {"pkg"}, {"internal"}}
+
+// layerRules returns a rule for each folder below the first layer.
+func layerRules() (result []rule) {
+	var above []string
+	for _, layer := range layers {
+		var patterns []string
+		for _, folder := range layer {
+			patterns = append(patterns, "underlay/"+folder+"/...")
+		}
+		if len(above) > 0 {
+			result = append(result, rule{
+				name:     strings.Join(layer, ", ") + " imports only from the folders below it",
+				from:     patterns,
+				except:   []string{"underlay/internal/testing/..."},
+				not:      slices.Clone(above),
+				breakage: "imports must point from cmd to sandbox, cli, pkg and internal, in this order",
+			})
+		}
+		above = append(above, patterns...)
+	}
+	return result
+}
+
+var rules = append(layerRules(), []rule{
+	{
+		name:     "what runs in a cluster links neither the CLI nor test code",
+		from:     []string{"underlay/cmd/openstack-cloud-controller-manager/...", "underlay/cmd/cinder-csi-plugin/..."},
+		not:      []string{"underlay/cli/...", "underlay/sandbox/...", "underlay/internal/testing/..."},
+		deep:     true,
+		breakage: "production binaries would contain code that they never run",
+	},
+	{
+		name:     "only tests use the test helpers",
+		from:     []string{"underlay/cli/...", "underlay/pkg/...", "underlay/internal/..."},
+		except:   []string{"underlay/internal/testing/..."},
+		not:      []string{"underlay/internal/testing/..."},
+		breakage: "the helpers import from every folder",
+	},
 	{
 		name:     "only pkg/openstack and what is below it speak gophercloud",
 		from:     []string{"underlay/..."},
@@ -47,49 +87,23 @@ var rules = []rule{
 		breakage: "a feature could no longer be read, tested or replaced alone",
 	},
 	{
-		name:     "the product does not know its commands",
-		from:     []string{"underlay/pkg/...", "underlay/internal/..."},
-		not:      []string{"underlay/cmd/..."},
-		breakage: "a package would link the flags and the wiring of a whole program",
-	},
-	{
-		name:     "nothing in pkg knows the tool",
-		from:     []string{"underlay/pkg/..."},
-		not:      []string{"underlay/internal/tool/..."},
-		deep:     true,
-		breakage: "the tool is built on pkg, and neither could be read or changed without the other",
-	},
-	{
 		name:     "the work of a command knows no flags",
-		from:     []string{"underlay/internal/tool/...", "underlay/sandbox/..."},
-		except:   []string{"underlay/internal/tool/help"},
-		not:      []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "underlay/cmd/..."},
+		from:     []string{"underlay/cli/...", "underlay/sandbox/..."},
+		except:   []string{"underlay/cli/migration"}, // migration parses the flags of a workload
+		not:      []string{"github.com/spf13/cobra", "github.com/spf13/pflag"},
 		breakage: "it could no longer be called or tested without a command line",
 	},
 	{
-		name:     "the tool's output knows no command",
-		from:     []string{"underlay/internal/tool/report"},
-		not:      []string{"underlay/pkg/...", "underlay/internal/tool/..."},
+		name:     "the output of the CLI knows no command",
+		from:     []string{"underlay/cli/report"},
+		not:      []string{"underlay/pkg/...", "underlay/cli/..."},
+		but:      []string{"underlay/cli/finding"},
 		breakage: "the commands could not share it",
 	},
 	{
-		name:     "the servers never link the tool",
-		from:     []string{"underlay/cmd/openstack-cloud-controller-manager/...", "underlay/cmd/cinder-csi-plugin/..."},
-		not:      []string{"underlay/internal/tool/...", "underlay/internal/snapshot"},
-		deep:     true,
-		breakage: "what runs in the cluster would carry the operator's commands",
-	},
-	{
-		name:     "the small libraries know no feature",
-		from:     []string{"underlay/internal/..."},
-		except:   []string{"underlay/internal/testing/...", "underlay/internal/tool/...", "underlay/internal/snapshot"},
-		not:      []string{"underlay/pkg/..."},
-		breakage: "they could not be shared by the next feature",
-	},
-	{
 		name:     "the snapshot knows none of its readers",
-		from:     []string{"underlay/internal/snapshot"},
-		not:      []string{"underlay/pkg/explain", "underlay/pkg/verify/...", "underlay/pkg/handover", "underlay/pkg/preflight", "underlay/internal/tool/..."},
+		from:     []string{"underlay/cli/snapshot"},
+		not:      []string{"underlay/cli/explain", "underlay/cli/verify/...", "underlay/cli/handover", "underlay/cli/preflight", "underlay/cli/commands/..."},
 		deep:     true,
 		breakage: "they could not share it",
 	},
@@ -102,21 +116,13 @@ var rules = []rule{
 		breakage: "one misunderstanding of the API could hide in both",
 	},
 	{
-		name:     "the product never links the sandbox",
-		from:     []string{"underlay/cmd/openstack-cloud-controller-manager/...", "underlay/cmd/cinder-csi-plugin/...", "underlay/pkg/...", "underlay/internal/..."},
-		except:   []string{"underlay/internal/testing/..."},
-		not:      []string{"underlay/sandbox/...", "underlay/internal/testing/..."},
-		deep:     true,
-		breakage: "what runs in production would carry what runs in tests",
-	},
-	{
 		name:     "the CSI driver is small",
 		from:     []string{"underlay/cmd/cinder-csi-plugin/...", "underlay/pkg/volumes/...", "underlay/pkg/openstack/storage/..."},
 		not:      []string{"k8s.io/cloud-provider/...", "k8s.io/apiserver/...", "k8s.io/api/...", "k8s.io/client-go/kubernetes/...", "k8s.io/client-go/tools/cache/..."},
 		deep:     true,
 		breakage: "it runs on every node, and each node would hold their memory",
 	},
-}
+}...)
 
 // features are the packages that each serve one part of the cloud provider.
 var features = []string{"underlay/pkg/instances/...", "underlay/pkg/routes/...", "underlay/pkg/loadbalancer/...", "underlay/pkg/volumes/..."}
@@ -142,24 +148,59 @@ func TestDependencies_PointOneWay(t *testing.T) {
 	}
 }
 
+func TestFolders_HaveOneRole(t *testing.T) {
+	packages := list(t)
+	inCluster, users := map[string]bool{}, map[string]map[string]bool{}
+	for _, p := range packages {
+		if p.ImportPath == "underlay/cmd/openstack-cloud-controller-manager" || p.ImportPath == "underlay/cmd/cinder-csi-plugin" {
+			for _, dep := range p.Deps {
+				inCluster[dep] = true
+			}
+		}
+		if parts := strings.Split(p.ImportPath, "/"); parts[1] == "cmd" || parts[1] == "cli" || parts[1] == "pkg" {
+			for _, dep := range p.Deps {
+				if users[dep] == nil {
+					users[dep] = map[string]bool{}
+				}
+				if parts[1] != "cmd" || slices.Contains(p.Imports, dep) {
+					users[dep][path.Join(parts[1:3]...)] = true
+				}
+			}
+		}
+	}
+	for _, p := range packages {
+		switch folder := strings.Split(p.ImportPath, "/")[1]; {
+		case !slices.Contains(slices.Concat(layers...), folder):
+			t.Errorf("%s is in no layer, so no rule applies to it", p.ImportPath)
+		case folder == "pkg" && !inCluster[p.ImportPath]:
+			t.Errorf("%s does not run in a cluster: move it out of pkg", p.ImportPath)
+		case folder == "internal" && !strings.HasPrefix(p.ImportPath, "underlay/internal/testing/") && len(users[p.ImportPath]) < 2:
+			t.Errorf("%s is not shared: move it to the package that uses it", p.ImportPath)
+		}
+	}
+}
+
 // TestRules_CanFail shows each rule a package that breaks it.
 func TestRules_CanFail(t *testing.T) {
 	for from, imported := range map[string]string{
 		"underlay/pkg/routes":                "github.com/gophercloud/gophercloud/v2",
 		"underlay/pkg/instances":             "underlay/pkg/routes",
 		"underlay/pkg/routes/plan":           "underlay/pkg/loadbalancer/tree",
-		"underlay/pkg/migration":             "underlay/cmd/cinder-csi-plugin/app",
+		"underlay/cli/migration":             "underlay/cmd/cinder-csi-plugin/app",
 		"underlay/pkg/cloudprovider":         "underlay/sandbox/openstack",
 		"underlay/internal/batch":            "underlay/pkg/routes",
 		"underlay/internal/poll":             "underlay/pkg/volumes/block",
 		"underlay/sandbox/openstack":         "underlay/internal/cloud",
 		"underlay/cmd/cinder-csi-plugin/app": "k8s.io/client-go/kubernetes",
 
-		"underlay/internal/tool/cleanup": "github.com/spf13/cobra",
-		"underlay/internal/tool/report":  "underlay/pkg/explain",
-		"underlay/cmd/cinder-csi-plugin": "underlay/internal/tool/report",
-		"underlay/pkg/explain":           "underlay/internal/tool/report",
-		"underlay/internal/snapshot":     "underlay/pkg/explain",
+		"underlay/cli/commands/cleanup":  "github.com/spf13/cobra",
+		"underlay/cli/report":            "underlay/cli/explain",
+		"underlay/cmd/cinder-csi-plugin": "underlay/cli/report",
+		"underlay/pkg/config":            "underlay/cli/report",
+		"underlay/cli/verify":            "underlay/sandbox/openstack",
+		"underlay/sandbox/demo":          "underlay/test/internal/api",
+		"underlay/cli/locate":            "underlay/internal/testing/cloudtest",
+		"underlay/cli/snapshot":          "underlay/cli/explain",
 		"underlay/pkg/volumes/cluster":   "k8s.io/api/core/v1",
 		"underlay/pkg/openstack/session": "k8s.io/client-go/rest",
 		"underlay/pkg/openstack/storage": "underlay/pkg/volumes/controller",

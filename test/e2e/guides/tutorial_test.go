@@ -70,7 +70,7 @@ func TestTutorial(t *testing.T) {
 	routes := func() string { return shell(t, source+"\nopenstack router show kubernetes-router -c routes -f json") }
 	own := shell(t, source+"\nkubectl get node node-1 -o jsonpath='{.spec.podCIDR}'")
 	const foreign = "203.0.113.0/24"
-	follow(t, "tutorial/first-cluster.md", source, []step{
+	follow(t, "tutorial/local-demo.md", source, []step{
 		{"3. Inspect the cluster", func(context.Context) bool { return strings.Count(routes(), "10.244.") == 3 }},
 		{"4. Delete a route", func(context.Context) bool { return strings.Contains(routes(), own) }},
 		{"5. Add your own route", func(context.Context) bool { return strings.Contains(routes(), foreign) }},

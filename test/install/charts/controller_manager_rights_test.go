@@ -47,7 +47,7 @@ func rightsFile(t *testing.T) string {
 func hasRights(t *testing.T, cluster helm.Cluster, namespace string) {
 	t.Helper()
 	subject := own.ServiceAccount(namespace, "cloud-controller-manager")
-	missing, err := own.Missing(t.Context(), cluster.Client.AuthorizationV1().SubjectAccessReviews(), own.CloudControllerManager, subject)
+	missing, err := own.Lacking(t.Context(), cluster.Client.AuthorizationV1().SubjectAccessReviews(), own.Of(own.CloudControllerManager), subject)
 	if err != nil || len(missing) > 0 {
 		t.Errorf("missing: %+v, %v", missing, err)
 	}

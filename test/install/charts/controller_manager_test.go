@@ -158,12 +158,15 @@ func TestBothCharts_ReadValuesAlike(t *testing.T) {
 // TestControllerChart_InvalidValues: a wrong type is an error that says what is right.
 func TestControllerChart_InvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"enabledControllers: route":                      "/enabledControllers",
-		"controllerExtraArgs: 'cluster-name: blue'":      "controllerExtraArgs is not a list of arguments",
-		"cloudConfig: null\nsecret: null\nunknown: {}":   "",
-		"cluster: null\nimage: null\nglobal: {a: b}":     "",
-		"enabledControllers: null\ntolerations: null":    "",
-		"serviceMonitor: null\npodSecurityContext: null": "",
+		"cluster: {allowCIDR: true}":                      "/cluster/allowCIDR",
+		"cluster: {allowCIDR: 10.244.0.0}":                "/cluster/allowCIDR",
+		"cluster: {allowCIDR: '10.244.0.0/16,fd00::/56'}": "",
+		"enabledControllers: route":                       "/enabledControllers",
+		"controllerExtraArgs: 'cluster-name: blue'":       "controllerExtraArgs is not a list of arguments",
+		"cloudConfig: null\nsecret: null\nunknown: {}":    "",
+		"cluster: null\nimage: null\nglobal: {a: b}":      "",
+		"enabledControllers: null\ntolerations: null":     "",
+		"serviceMonitor: null\npodSecurityContext: null":  "",
 	} {
 		_, err := helm.TryRender(t, controllerRelease(values))
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"underlay/pkg/migration"
+	"underlay/cli/migration"
 	"underlay/test/internal/helm"
 )
 
@@ -15,7 +15,7 @@ func TestUpgrade_RefusesFlagThatAMoveRemoved(t *testing.T) {
 	release := installed(t, cluster, controllerRelease(values), "moved")
 	defer cluster.Uninstall(t, release)
 	const repository, tag = "registry.example.com/ccm", "stable"
-	found, err := migration.Find(t.Context(), cluster.Client)
+	found, err := migration.Search(t.Context(), cluster.Client)
 	if err != nil || len(found.Workloads) != 1 {
 		t.Fatalf("got %v, %v, want one workload", found, err)
 	}

@@ -1,15 +1,19 @@
 package charts_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/lists"
+	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/releases"
 	"underlay/test/internal/helm"
 )
@@ -73,6 +77,21 @@ metadataService;hidden
 			nodeConfHead+"[BlockStorage]\nNode-Volume-Attach-Limit = 20\nrescan-on-resize\n[Metadata]\nsearch-order=configDrive,metadataService\n")
 		same(t, "the notes have a secret", strings.Contains(rendered.Notes, "hidden"), false)
 	}
+}
+
+func TestNodes_SettingsFromUTF16Secret(t *testing.T) {
+	const settings = "[BlockStorage]\nnode-volume-attach-limit=20\n"
+	encoded, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes([]byte(settings))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster := helm.Start(t, helm.V4)
+	release := driverRelease("secret: {enabled: true, name: utf-16}")
+	release.Namespace = cmp.Or(release.Namespace, "kube-system")
+	secret := &v1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "utf-16"}, Data: map[string][]byte{"cloud.conf": encoded}}
+	kubetest.Create(t, cluster.Client.CoreV1().Secrets(release.Namespace), secret)
+	defer cluster.Uninstall(t, release)
+	same(t, "configuration", nodeConf(t, cluster.Install(t, release)), nodeConfHead+settings)
 }
 
 func TestNodes_OmittedKeysAreNoted(t *testing.T) {

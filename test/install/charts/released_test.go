@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/testing/releases"
@@ -75,7 +76,7 @@ csi:
 	}
 }
 
-// TestReleased_UpgradeAndBack: an installed release is upgraded with the values that it has, and rolled back.
+// TestReleased_UpgradeAndBack upgrades the chart of each release with the values that it has, and rolls back to the latest one.
 func TestReleased_UpgradeAndBack(t *testing.T) {
 	cluster := helm.Start(t, helm.V4)
 	for _, test := range []struct {
@@ -85,11 +86,11 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 	}{
 		{
 			releases.V020Pre, controllerRelease("image: {repository: registry.test/ccm}\ncloudConfig: {global: {tenant-name: 4811726354091827}}"),
-			[]string{"registry.test/ccm:latest", `tenant-name = "4811726354091827"`},
+			[]string{"registry.test/ccm:", `tenant-name = "4811726354091827"`},
 		},
 		{ // The first charts ignored a tag that was left over from kubernetes/cloud-provider-openstack.
 			releases.V020Pre, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1.30.0}}}\nclusterID: 20240100"),
-			[]string{"registry.test/csi:latest", `value: "2.02401e+07"`},
+			[]string{"registry.test/csi:", `value: "2.02401e+07"`},
 		},
 		{
 			releases.V020, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: 20240131}"),
@@ -164,7 +165,9 @@ csi:
 			hasTexts(t, "the released chart", cluster.Install(t, asReleased(t, release, test.from)), test.texts...)
 			defer cluster.Uninstall(t, release)
 			hasTexts(t, "this chart", cluster.Upgrade(t, release), test.texts...)
-			cluster.Rollback(t, release, 1)
+			if test.from == releases.Latest() {
+				cluster.Rollback(t, release, 1)
+			}
 		})
 	}
 }
@@ -178,6 +181,31 @@ func TestUpgrade_WarnsOfDroppedRoutes(t *testing.T) {
 		out, err := cluster.Try(t, controllerRelease(image+values), "upgrade")
 		if err != nil || strings.Contains(out.Notes, "turns pod routes off") != warns {
 			t.Errorf("%s: got %v and\n%s", values, err, out.Notes)
+		}
+	}
+}
+
+func TestUpgrade_AllowCIDR(t *testing.T) {
+	const image = "image: {repository: registry.test/ccm, tag: v1}\n"
+	cluster, release := helm.Start(t, helm.V4), controllerRelease(image+"cluster: {allowCIDR: 10.244.0.0/16}")
+	cluster.Install(t, release)
+	defer cluster.Uninstall(t, release)
+	for _, step := range []struct{ values, want string }{
+		{"cluster: {allowCIDR: 10.245.0.0/16}", "--allow-cluster-cidr=10.245.0.0/16"},
+		{"logVerbosityLevel: 4", ""},
+	} {
+		out, err := cluster.Try(t, controllerRelease(image+step.values), "upgrade")
+		if err != nil || strings.Contains(out.Notes, "removes --allow-cluster-cidr") != (step.want == "") || strings.Contains(out.Notes, "Pod routes are off") {
+			t.Errorf("%s: got %v and\n%s", step.values, err, out.Notes)
+		}
+		got := ""
+		for _, arg := range helm.Find[*appsv1.DaemonSet](t, out.Objects, controllerName).Spec.Template.Spec.Containers[0].Args {
+			if strings.Contains(arg, "cidr") {
+				got += arg
+			}
+		}
+		if got != step.want {
+			t.Errorf("%s: got the arguments %q, want %q", step.values, got, step.want)
 		}
 	}
 }

@@ -114,17 +114,13 @@ func TestUpgrade_Refused(t *testing.T) {
 	same(t, "values that work as they are", string(secret.Data["cloud.conf"]), "[Global]\npassword = \"a#b\"\nuser-id = \"83\"\n")
 }
 
-// TestUpgrade_KeepsLatest: values without a tag gave that with the first charts, so the registry may have no other.
-func TestUpgrade_KeepsLatest(t *testing.T) {
+// TestUpgrade_DefaultTag checks that values without a tag select the version of the chart, whichever tag the pods run.
+func TestUpgrade_DefaultTag(t *testing.T) {
 	cluster := helm.Start(t, helm.V4)
 	const image = "image: {repository: registry.example.com/program}"
 	for path, release := range map[string]helm.Release{"image": controllerRelease(image), "csi.plugin.image": driverRelease("csi: {plugin: {" + image + "}}")} {
 		release.Namespace = "latest"
 		cluster.Install(t, release, "--set="+path+".tag=latest")
-		kept := planned(t, cluster, release)
-		same(t, path+" is kept", strings.Contains(kept.Manifest, "/program:latest") && !strings.Contains(kept.Manifest, "/program:v"), true)
-		same(t, path+" has a note", strings.Contains(kept.Notes, "set "+path+".tag=v"), true)
-		cluster.Upgrade(t, release, "--set="+path+".tag=v0.1.0")
 		same(t, path+" follows the chart", strings.Contains(planned(t, cluster, release).Manifest, "/program:"+version.Release), true)
 		cluster.Uninstall(t, release)
 	}

@@ -29,6 +29,7 @@ type distribution struct {
 	Files   []string          `json:"objects"`
 	Host    map[string]string `json:"host"`
 	Router  bool              `json:"router"`
+	Allow   string            `json:"allow"`
 	Private bool              `json:"private"`
 	Read    string            `json:"read"`
 	Owner   string            `json:"owner"`

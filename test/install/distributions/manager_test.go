@@ -31,6 +31,9 @@ func (te *testbed) startManager(ctx context.Context, d *distribution) (c *contai
 	if err != nil {
 		return nil, 0, err
 	}
+	if d.Allow != "" {
+		which.container.Args = append(slices.Clone(which.container.Args), "--allow-cluster-cidr="+d.Allow)
+	}
 	// Nodes whose servers are gone are looked for more often, so that the test takes less time.
 	c, err = te.run(ctx, d, which, "", "--node-monitor-period=1s", fmt.Sprintf("--secure-port=%d", ports[0]), fmt.Sprintf("--cloud-check-bind-address=127.0.0.1:%d", ports[1]))
 	return c, ports[0], err
@@ -56,7 +59,7 @@ func (te *testbed) initialized(ctx context.Context, c *container, member *sandbo
 }
 
 // routed looks at the router, the server's port and the node. With an overlay all of them stay as they are,
-// from the first moment on.
+// from the first moment on. With --allow-cluster-cidr, the port has that range as soon as the node is initialized.
 func (te *testbed) routed(ctx context.Context, d *distribution, c *container, member *sandbox.Member) error {
 	if d.Router {
 		return until(ctx, "the node is routed", c, func() (string, error) {
@@ -77,8 +80,12 @@ func (te *testbed) routed(ctx context.Context, d *distribution, c *container, me
 	if routes := te.Cloud.Router(te.RouterID).Routes; len(routes) > 0 {
 		problems = append(problems, fmt.Errorf("the pods have an overlay, and the router has %v", routes))
 	}
-	if pairs := te.Cloud.Port(member.PortID).AllowedAddressPairs; len(pairs) > 0 {
-		problems = append(problems, fmt.Errorf("the pods have an overlay, and the node's port allows %v", pairs))
+	var allowed []string
+	for _, pair := range te.Cloud.Port(member.PortID).AllowedAddressPairs {
+		allowed = append(allowed, pair.IPAddress)
+	}
+	if strings.Join(allowed, ",") != d.Allow {
+		problems = append(problems, fmt.Errorf("the node's port allows %q, want %q", allowed, d.Allow))
 	}
 	return errors.Join(problems...)
 }

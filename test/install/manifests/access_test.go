@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -15,6 +16,7 @@ import (
 	"testing"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/cloudapi"
@@ -206,7 +208,7 @@ func failures(t *testing.T, rules []simulator.AccessRule, on cloudSetup) map[str
 }
 
 func callsOf(client *openstack.Client, router string, subnets []string, server simulator.Server) map[string]func(context.Context) error {
-	route := []routes.Route{{Destination: "10.244.0.0/24", NextHop: server.Addresses[0]}}
+	route := []neutron.Route{{Destination: "10.244.0.0/24", NextHop: server.Addresses[0]}}
 	return map[string]func(context.Context) error{
 		"Check":      client.Check,
 		"Readable":   client.Readable,
@@ -241,11 +243,18 @@ func callsOf(client *openstack.Client, router string, subnets []string, server s
 			if err != nil {
 				return err
 			}
-			_, err = client.SetAddressPairs(ctx, port.ID, port.Revision, []routes.AddressPair{{IPAddress: "10.244.0.0/24"}})
+			_, err = client.SetAddressPairs(ctx, port.ID, port.Revision, []neutron.AddressPair{{IPAddress: "10.244.0.0/24"}})
 			return err
 		},
-		"Servers": func(ctx context.Context) error { _, err := client.Servers(ctx, 0); return err },
-		"Server":  func(ctx context.Context) error { _, err := client.Server(ctx, server.ID); return err },
+		"NetworkCIDRs": func(ctx context.Context) error { _, err := client.NetworkCIDRs(ctx, absent); return err },
+		"NetworkNames": func(ctx context.Context) error { _, err := client.NetworkNames(ctx, []string{absent}); return err },
+		"PortsWithAddresses": func(ctx context.Context) error {
+			_, err := client.PortsWithAddresses(ctx, []netip.Addr{netip.MustParseAddr(server.Addresses[0])})
+			return err
+		},
+		"ServerDeleted": func(ctx context.Context) error { _, err := client.ServerDeleted(ctx, server.ID); return err },
+		"Servers":       func(ctx context.Context) error { _, err := client.Servers(ctx, 0); return err },
+		"Server":        func(ctx context.Context) error { _, err := client.Server(ctx, server.ID); return err },
 	}
 }
 
@@ -259,7 +268,7 @@ func balancerCalls(client *openstack.Client) map[string]func(context.Context) er
 		},
 	}
 	maps.Copy(calls, methodCalls(client, reflect.TypeFor[cloudapi.Cloud]()))
-	maps.Copy(calls, methodCalls(client, reflect.TypeFor[cloudapi.StatisticsCloud]()))
+	calls["LacksSecurityGroups"] = func(context.Context) error { return nil } // it makes no API call
 	return calls
 }
 
@@ -310,7 +319,7 @@ func parentKnown(ctx context.Context, client *openstack.Client) error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(ports, func(p instances.Port) bool { return p.TrunkParent != "" }) {
+	if !slices.ContainsFunc(ports, func(p neutron.Port) bool { return p.TrunkParent != "" }) {
 		return fmt.Errorf("no subport has a parent")
 	}
 	return nil
@@ -319,7 +328,7 @@ func parentKnown(ctx context.Context, client *openstack.Client) error {
 // tell fails when an interface has a method that nobody calls here.
 func tell(t *testing.T, calls map[string]func(context.Context) error) {
 	t.Helper()
-	for _, contract := range []reflect.Type{reflect.TypeFor[routes.RouterAPI](), reflect.TypeFor[routes.PortAPI](), reflect.TypeFor[instances.Cloud](), reflect.TypeFor[cloudapi.Cloud]()} {
+	for _, contract := range []reflect.Type{reflect.TypeFor[routes.Cloud](), reflect.TypeFor[instances.Cloud](), reflect.TypeFor[cloudapi.Cloud]()} {
 		for method := range contract.Methods() {
 			if calls[method.Name] == nil {
 				t.Errorf("%s.%s is not called", contract, method.Name)

@@ -72,7 +72,6 @@ func driverFailures(t *testing.T, rules []simulator.AccessRule, on cloudSetup, c
 	client := storage.New(connection, storage.Options{})
 	calls := methodCalls(client, reflect.TypeFor[controller.Cloud]())
 	calls["Check"] = func(ctx context.Context) error { return forbidden(client.Check(ctx)) }
-	calls["RestoreBackup"] = func(ctx context.Context) error { return forbidden(client.RestoreBackup(ctx, absent, absent)) }
 	calls["AllZones"] = func(ctx context.Context) error {
 		zones, err := client.AllZones(ctx)
 		if err == nil && len(zones.Compute) == 0 {

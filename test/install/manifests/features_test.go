@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/rights"
+	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/readiness"
 	sandbox "underlay/sandbox/cluster"
@@ -143,23 +144,18 @@ func everyFeature(t *testing.T, w *testcluster.World, node string, gates bool) {
 func opensGate(t *testing.T, w *testcluster.World, name string) {
 	t.Helper()
 	pods := w.Client.CoreV1().Pods(metav1.NamespaceDefault)
-	pod, err := pods.Create(t.Context(), &v1.Pod{
+	pod := &v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": name}},
 		Spec: v1.PodSpec{
 			NodeName: name, ReadinessGates: []v1.PodReadinessGate{{ConditionType: readiness.Gate}},
 			Containers: []v1.Container{{Name: "web", Image: "example.com/web"}}, AutomountServiceAccountToken: new(false),
 		},
-	}, metav1.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
 	}
 	pod.Status = v1.PodStatus{Phase: v1.PodRunning, PodIP: "10.244.0.7", PodIPs: []v1.PodIP{{IP: "10.244.0.7"}}, Conditions: []v1.PodCondition{
 		{Type: v1.ContainersReady, Status: v1.ConditionTrue, LastTransitionTime: metav1.Now()},
 		{Type: v1.PodReady, Status: v1.ConditionFalse, Reason: "ReadinessGatesNotReady", LastTransitionTime: metav1.Now()},
 	}}
-	if _, err := pods.UpdateStatus(t.Context(), pod, metav1.UpdateOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	kubetest.Create(t, pods, pod)
 	w.Until(deadline, "the readiness gate of a pod is open", func(ctx context.Context) bool {
 		pod, err := pods.Get(ctx, name, metav1.GetOptions{})
 		return err == nil && slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {

@@ -18,10 +18,10 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/cli/migration"
 	cli "underlay/cmd/underlay/app"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/migration"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/testcluster"
@@ -132,7 +132,7 @@ func (cl *cluster) deploy() {
 // manager is the container of the controller manager as it is now, with what is remembered.
 func (cl *cluster) manager(ctx context.Context) (v1.Container, *migration.Previous) {
 	cl.t.Helper()
-	found, err := migration.Find(ctx, cl.Client)
+	found, err := migration.Search(ctx, cl.Client)
 	cl.must(err)
 	all := found.Of(migration.ControllerManager)
 	if len(all) != 1 {
@@ -181,7 +181,7 @@ func TestMigrate_ControllerManager(t *testing.T) {
 	w.isOld()
 
 	// Killed after the first write: nobody watches, and nothing goes back.
-	found, err := migration.Find(t.Context(), w.Client)
+	found, err := migration.Search(t.Context(), w.Client)
 	w.must(err)
 	running, err := found.Of(migration.ControllerManager)[0].Open(t.Context(), w.Client)
 	w.must(err)
@@ -224,7 +224,7 @@ func TestMigrate_Driver(t *testing.T) {
 	}
 	images := func() string {
 		var all []string
-		found, err := migration.Find(ctx, w.Client)
+		found, err := migration.Search(ctx, w.Client)
 		w.must(err)
 		for _, one := range found.Of(migration.Driver) {
 			all = append(all, fmt.Sprintf("%s %s", one, one.Images()[0]))

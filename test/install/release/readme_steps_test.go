@@ -233,8 +233,8 @@ func (o *operator) set(setting string) {
 
 func (o *operator) applyWithKubectl() {
 	o.t.Helper()
-	o.run(o.command(changeGuide, "Update cloud.conf", "kubectl apply"))
-	o.checkSecret("kubectl apply")
+	o.run(o.command(changeGuide, "Update cloud.conf", "patch secret"))
+	o.checkSecret("kubectl patch")
 }
 
 func (o *operator) secret() string {

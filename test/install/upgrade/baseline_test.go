@@ -1,5 +1,5 @@
-// Package upgrade holds this build to the releases: what they have documented is still there,
-// and a cluster that one of them has served is taken over, and given back, without a change of its traffic.
+// Package upgrade compares this build with the releases. It takes over a cluster from any release without a change of
+// its traffic. What the latest release documents is still there, and a rollback to that release works.
 package upgrade_test
 
 import (

@@ -186,11 +186,7 @@ func (w *cluster) externalNetwork() string { return w.Cloud.Router(w.RouterID).G
 // showAddress writes the status of a Service.
 func (w *cluster) showAddress(service, address string) {
 	w.t.Helper()
-	s := w.Service(service)
-	s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: address}}
-	if _, err := w.Client.CoreV1().Services(s.Namespace).UpdateStatus(w.t.Context(), s, metav1.UpdateOptions{}); err != nil {
-		w.t.Fatal(err)
-	}
+	w.Edit(service, func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: address}} })
 }
 
 // serveEachKind creates Services that get different entries, and waits until they are served.
@@ -262,4 +258,27 @@ func (w *cluster) untilOtherBalancer(service, id string) {
 	w.Until(2*time.Minute, service+" has another load balancer", func(context.Context) bool {
 		return !slices.Contains([]string{"", id}, spec.BalancerID(w.Service(service)))
 	})
+}
+
+// tunedLimit is a connection limit that somebody has set in the cloud.
+const tunedLimit = 77
+
+// serveTuned creates a Service as openstack-cloud-controller-manager leaves it on node-1, with tunedLimit.
+func (w *cluster) serveTuned(service string) {
+	w.t.Helper()
+	w.Serve(service, map[string]string{internal: "true"}, shared.TCP(80))
+	name := "kube_service_kubernetes_default_" + service
+	member := map[string]any{
+		"name": "node-1", "address": w.Cloud.Port(w.Member("node-1").PortID).FixedIPs[0].Address,
+		"protocol_port": int(w.Service(service).Spec.Ports[0].NodePort), "subnet_id": w.SubnetIDs[0],
+	}
+	listener := map[string]any{
+		"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 80, "connection_limit": tunedLimit, "tags": []string{name},
+		"default_pool": map[string]any{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN", "members": []any{member}},
+	}
+	b := w.Cloud.AddLoadBalancer(simulator.Attributes{
+		"name": name, "description": "Kubernetes external service default/" + service + " from cluster kubernetes",
+		"provider": "amphora", "vip_subnet_id": w.SubnetIDs[0], "tags": []string{name}, "listeners": []any{listener},
+	})
+	w.Edit(service, func(s *corev1.Service) { s.Annotations[balancerID] = b.ID })
 }

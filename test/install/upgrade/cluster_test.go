@@ -225,7 +225,10 @@ func (w *cluster) look() state {
 	}
 	for i := range seen.FloatingIPs {
 		seen.FloatingIPs[i].Revision = 0
-		seen.FloatingIPs[i].Description = owner.WithKeepRequest(seen.FloatingIPs[i].Description, false)
+		if ip := &seen.FloatingIPs[i]; strings.HasPrefix(ip.Description, owner.FloatingIPPrefix) {
+			// Recording the request also moves the cluster's mark, which 0.1.0 wrote at the end.
+			ip.Description = owner.WithKeepRequest(ip.Description, true)
+		}
 	}
 	for i := range seen.Balancers {
 		seen.Balancers[i].Updated = time.Time{}

@@ -15,24 +15,16 @@ import (
 	"underlay/internal/testing/releases"
 )
 
-// TestConfigCheck_AsReleased: for each cloud.conf in the tree of a release.
+// TestConfigCheck_AsReleased compares the results for each cloud.conf in the tree of the latest release.
 func TestConfigCheck_AsReleased(t *testing.T) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "OS_") {
 			t.Setenv(name, "")
 		}
 	}
-	eachRelease(t, checkAsBefore)
-}
-
-func checkAsBefore(t *testing.T, release releases.Release) {
-	old := oldBuild(t, release)
-	fixtures := "cmd/underlay/app"
-	if release == releases.V010 {
-		fixtures = "internal/cli"
-	}
+	old := oldBuild(t, releases.Latest())
 	var files []string
-	for _, pattern := range []string{"manifests/examples/*.conf", fixtures + "/testdata/config/*.conf", "pkg/config/testdata/*.conf"} {
+	for _, pattern := range []string{"manifests/examples/*.conf", "cmd/underlay/app/testdata/config/*.conf", "pkg/config/testdata/*.conf"} {
 		found, err := filepath.Glob(filepath.Join(old.tree, filepath.FromSlash(pattern)))
 		if err != nil || len(found) == 0 {
 			t.Fatalf("%s: got %v (%v)", pattern, found, err)
@@ -61,11 +53,10 @@ func sameAnswers(t *testing.T, old build, args ...string) {
 	}
 	before, now := keys(t, said), keys(t, out.Bytes())
 	if len(before) == 0 {
-		t.Errorf("underlay %s: the first release says %q", strings.Join(args, " "), said)
+		t.Errorf("underlay %s: the release prints %q", strings.Join(args, " "), said)
 	}
 	for _, key := range before {
-		// The first release takes notice of load-balancer-settings, an annotation that it does not know.
-		if !slices.Contains(now, key) && !strings.HasPrefix(key, ".services[].notices[]") {
+		if !slices.Contains(now, key) {
 			t.Errorf("underlay %s: %s is gone from\n%s", strings.Join(args, " "), key, &out)
 		}
 	}

@@ -22,6 +22,7 @@ func (w *cluster) handOverLivedIn(prefix string, next build) string {
 	w.calm()
 	before := w.look().holdings()
 
+	w.applyRBAC(next)
 	w.takeOver(next)
 	w.addPort(prefix+"-guest", 8443)
 	w.Serve(prefix+"-kept", nil, shared.TCP(80))

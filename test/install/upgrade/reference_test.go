@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"underlay/internal/testing/releases"
-	"underlay/pkg/loadbalancer/spec"
 )
 
 // pages are those of docs/reference that list names which users write down or programs read, with the
@@ -37,24 +36,17 @@ var (
 	prose = []string{"Meaning", "What a value calls for", "What it does", "Why"}
 )
 
-// corrected are results of a release that were wrong.
+// corrected are the intended differences from the latest release.
 var corrected = []string{
-	// The claim is gone before its volume is deleted, so the event was never recorded.
-	"VolumeNotDeleted: Severity was `Warning, on the PersistentVolumeClaim` and is `Warning, on the PersistentVolume`",
 	// Such a restore is refused, or has the warning RestoredDataUncertain if its PVC accepts it.
 	"RestoredDataNotEncrypted is gone",
-	// Octavia is never done at once.
-	"underlay simulate --load-balancer-create: Default was `0s` and is `500ms`",
-	"underlay simulate --load-balancer-update: Default was `0s` and is `100ms`",
 }
 
-// TestReference_ReleasedNamesKept: each flag, key, annotation, parameter, event and metric, with
-// its default, type and labels, and the values that it takes.
-func TestReference_ReleasedNamesKept(t *testing.T) { eachRelease(t, namesKept) }
-
-func namesKept(t *testing.T, release releases.Release) {
+// TestReference_ReleasedNamesKept checks each flag, key, annotation, parameter, event and metric of the latest release,
+// with its default, type and labels, and the values that it takes.
+func TestReference_ReleasedNamesKept(t *testing.T) {
 	old := t.TempDir()
-	released(t, release, old, "docs/reference")
+	released(t, releases.Latest(), old, "docs/reference")
 	for _, page := range pages {
 		t.Run(page.file, func(t *testing.T) {
 			was := names(read(t, filepath.Join(old, "docs", "reference", page.file)), page.sections)
@@ -96,7 +88,7 @@ func TestReference_MissingDetected(t *testing.T) {
 
 func TestReference_EntryCountsAsRow(t *testing.T) {
 	was := names("| Annotation | Value | Default |\n|---|---|---|\n| `one` | one of `x`, `y` | `x` |\n", false)
-	const entry = "### `" + spec.Prefix + "one`\n\n- Value: one of `x`,\n  `y`\n- Default: `x`\n"
+	const entry = "### `one`\n\n- Value: one of `x`,\n  `y`\n- Default: `x`\n"
 	if got := missing(was, names(entry, false)); len(got) != 0 {
 		t.Errorf("got %q, want nothing missing", got)
 	}
@@ -117,13 +109,12 @@ var (
 )
 
 // names are those that a reference page has: the first cell of each row of its tables, and headings that are names.
-// An annotation counts without its prefix, which the pages up to 0.3.0 left out.
 func names(page string, sections bool) map[string]says {
 	found := map[string]says{}
 	section := ""
 	var columns []string
 	var entry says // of the last heading of the third level
-	for line := range strings.Lines(strings.NewReplacer(spec.Prefix, "", "\n  ", " ").Replace(page)) {
+	for line := range strings.Lines(strings.ReplaceAll(page, "\n  ", " ")) {
 		line = strings.TrimSpace(line)
 		switch {
 		case strings.HasPrefix(line, "### `"):

@@ -18,54 +18,89 @@ import (
 	shared "underlay/test/internal/testcluster"
 )
 
-// TestUpgrade_Cluster: this build goes on with what a release has made, and that
-// release with what this build has, without a write where nothing has changed.
+// TestUpgrade_Cluster checks that this build continues with what each release has created, without a write where nothing
+// has changed. The latest release must do the same with what this build has created.
 func TestUpgrade_Cluster(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, release releases.Release) {
 		t.Parallel()
-		takeOverAndGiveBack(t, release)
+		old, current := builds(t, release, sandbox.ControllerName)
+		t.Run("new Services", func(t *testing.T) { upgradeNewServices(t, old, current) })
+		t.Run("edited Services", func(t *testing.T) { upgradeEditedServices(t, old, current) })
 	})
 }
 
-func takeOverAndGiveBack(t *testing.T, release releases.Release) {
-	old, current := builds(t, release, sandbox.ControllerName)
+// startRelease starts a cluster with two nodes, whose controller manager is of a release.
+func startRelease(t *testing.T, old build) *cluster {
+	t.Helper()
 	w := open(t, old, "manage-security-groups=true")
 	w.lead(old)
 	w.JoinAll(1, 2)
 	w.Settled(time.Minute)
 	w.Untainted("node-1", "node-2")
-	if release != releases.V010 {
+	return w
+}
+
+func upgradeNewServices(t *testing.T, old, current build) {
+	w := startRelease(t, old)
+	if old.release != releases.V010 {
 		w.serveSecret("secret")
 	}
 	kept := w.serveAll()
 
 	w.unchanged("the release hands over", func() { w.takeOver(current) })
 	w.UntilReady("web", metav1.ConditionTrue) // with the rights of the release
+	isLatest := old.release == releases.Latest()
+	if isLatest {
+		w.compareCommands(old)
+	}
+	w.applyRBAC(current)
+	w.change("node-3", "once", kept)
+	if isLatest {
+		w.unchanged("this build hands back", func() { w.takeOver(old) })
+		w.applyRBAC(old)
+		w.change("node-4", "last", kept)
+	}
+	w.deleteServices(kept["kept"], kept["once"])
+}
+
+func upgradeEditedServices(t *testing.T, old, current build) {
+	w := startRelease(t, old)
+	kept := []string{w.handOverLivedIn("old", current)}
+	if old.release == releases.Latest() {
+		kept = append(kept, w.handOverLivedIn("new", old))
+	}
+	w.deleteServices(kept...)
+}
+
+// compareCommands compares the exit codes and JSON keys of this build's CLI with those of a release.
+func (w *cluster) compareCommands(old build) {
+	w.t.Helper()
 	for _, command := range []string{"status", "plan", "cleanup"} {
 		args := []string{command, "--output=json", "--cloud-config", w.CloudConfPath()}
 		if command != "cleanup" {
 			args = append(args, "--kubeconfig", w.Kubeconfig())
 		}
-		sameAnswers(t, old, args...)
+		sameAnswers(w.t, old, args...)
 	}
-	w.Apply(filepath.Join(current.tree, "manifests", "rbac"))
-	w.change("node-3", "once", kept)
-	w.unchanged("this build hands back", func() { w.takeOver(old) })
-	w.Apply(filepath.Join(old.tree, "manifests", "rbac"))
-	w.change("node-4", "last", kept)
+}
 
-	kept["old-kept"] = w.handOverLivedIn("old", current)
-	kept["new-kept"] = w.handOverLivedIn("new", old)
+// applyRBAC applies the roles and bindings of a build.
+func (w *cluster) applyRBAC(b build) {
+	w.t.Helper()
+	w.Apply(filepath.Join(b.tree, "manifests", "rbac"))
+}
 
+// deleteServices deletes all Services, and checks that no load balancer is left, and no floating IP but the given ones.
+func (w *cluster) deleteServices(mayStay ...string) {
+	w.t.Helper()
 	w.forgetAll()
 	if left := w.Cloud.LoadBalancers(); len(left) > 0 {
-		t.Errorf("left load balancers: %+v", left)
+		w.t.Errorf("left load balancers: %+v", left)
 	}
-	mayStay := []string{kept["kept"], kept["once"], kept["old-kept"], kept["new-kept"]}
 	for _, ip := range w.Cloud.FloatingIPs() {
 		if !slices.Contains(mayStay, ip.Address) {
-			t.Errorf("left floating IP %+v", ip)
+			w.t.Errorf("left floating IP %+v", ip)
 		}
 	}
 }

@@ -37,7 +37,7 @@ type storage struct {
 }
 
 // TestUpgrade_Volumes: what the sidecars ask again after a change of the driver is
-// answered as before, and nothing is made, attached or changed again.
+// answered as before, and nothing is made, attached or changed again. A rollback is tested to the latest release.
 func TestUpgrade_Volumes(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, upgradeVolumes)
@@ -52,11 +52,15 @@ func upgradeVolumes(t *testing.T, release releases.Release) {
 		s.again(first, "first", "once")
 		second = s.use("second", "later")
 	})
-	s.by(old, func() {
-		s.again(first, "first", "once")
-		s.again(second, "second", "later")
-		s.remove(second)
-	})
+	if release == releases.Latest() {
+		s.by(old, func() {
+			s.again(first, "first", "once")
+			s.again(second, "second", "later")
+			s.remove(second)
+		})
+	} else {
+		s.by(current, func() { s.remove(second) })
+	}
 	s.by(current, func() { s.remove(first) })
 	if left := s.cloud.Volumes(); len(left) > 0 {
 		t.Errorf("left volumes: %+v", left)

@@ -141,9 +141,14 @@ func (n *node) startPod() {
 	n.addresses = append(n.addresses, address)
 }
 
-// follow does what a section of route-on-the-link.md says, and starts a pod after every command.
+const (
+	pluginSteps  = guide.Root + "/examples/migrations/add-or-remove-a-cni-plugin.md"
+	flannelSteps = guide.Root + "/examples/migrations/flannel-to-pod-routes.md"
+)
+
+// follow does what a section of pluginSteps says, and starts a pod after every command.
 func (n *node) follow(heading string, selected plugin) {
-	for _, line := range slices.Concat(guide.Blocks(n.t, "route-on-the-link.md", heading)...) {
+	for _, line := range slices.Concat(guide.BlocksOf(n.t, pluginSteps, heading)...) {
 		begins := func(prefix string) bool { return strings.HasPrefix(line, prefix) }
 		switch {
 		case begins("#"), begins("kubectl drain"), begins("kubectl uncordon"):
@@ -206,7 +211,7 @@ func TestMoveFromFlannel_NoAddressTwice(t *testing.T) {
 	n.running = flannel
 	n.startPod()
 	n.running = plugin{}
-	_, conf, _ := strings.Cut(guide.Block(t, "route-on-the-link.md", "3. Migrate a node", "<<EOF"), "<<EOF\n")
+	_, conf, _ := strings.Cut(guide.BlockOf(t, flannelSteps, "3. Migrate a node", "<<EOF"), "<<EOF\n")
 	conf, _, _ = strings.Cut(conf, "EOF\n")
 	n.write("etc/cni/net.d/05-pods.conflist", strings.ReplaceAll(conf, "$CIDR", podCIDR))
 	n.startPod()

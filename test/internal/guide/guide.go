@@ -1,5 +1,5 @@
 // Package guide reads the code blocks of the pages in docs/how-to, so that tests run what users copy. Its own tests run
-// the steps that concern a node.
+// the steps that concern a node, and check that every block that a test refers to exists.
 package guide
 
 import (
@@ -49,7 +49,13 @@ func BlocksOf(t testing.TB, page, heading string) [][]string {
 // Block returns the first of Blocks that contains a text.
 func Block(t testing.TB, page, heading, containing string) string {
 	t.Helper()
-	for _, block := range Blocks(t, page, heading) {
+	return BlockOf(t, filepath.Join(Root, "docs/how-to", page), heading, containing)
+}
+
+// BlockOf is Block for a page at any path.
+func BlockOf(t testing.TB, page, heading, containing string) string {
+	t.Helper()
+	for _, block := range BlocksOf(t, page, heading) {
 		if text := strings.Join(block, "\n") + "\n"; strings.Contains(text, containing) {
 			return text
 		}

@@ -94,7 +94,7 @@ func TestMasquerade_RouterWithoutIndirectSNAT(t *testing.T) {
 		need(t, err == nil, "the program "+program)
 	}
 	for name, c := range map[string]struct{ rule, subnet string }{
-		"the guide":      {guide.Block(t, "route-on-the-link.md", "Masquerading", "masquerade"), "10.0.0"},
+		"the guide":      {guide.Block(t, "run-without-a-cni-plugin.md", "Masquerading", "masquerade"), "10.0.0"},
 		"masquerade.nft": {read(t, guide.Root, "manifests/node/masquerade.nft"), "192.168.11"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"runtime"
 
 	"underlay/hack/oci"
-	"underlay/internal/gocommand"
 	"underlay/internal/version"
+	"underlay/sandbox/gocommand"
 	kube "underlay/sandbox/kubernetes"
 )
 

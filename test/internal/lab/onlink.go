@@ -6,7 +6,7 @@ import (
 	"context"
 	"net/netip"
 
-	"underlay/internal/tool/nodeconfig"
+	"underlay/cli/commands/nodeconfig"
 	"underlay/test/internal/onlink"
 )
 

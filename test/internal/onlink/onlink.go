@@ -4,7 +4,7 @@ package onlink
 import (
 	"net/netip"
 
-	"underlay/internal/tool/nodeconfig"
+	"underlay/cli/commands/nodeconfig"
 )
 
 // Keys are what cloud.conf has in [Route].

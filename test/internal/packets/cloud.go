@@ -77,7 +77,7 @@ func OpenCloud(t *testing.T, kind hosts.Kind) *Cloud {
 	if c.External, err = c.OpenDoor(t.Context(), c.Net); err != nil {
 		t.Fatal(err)
 	}
-	// As docs/how-to/share-a-router.md says it: its own members, and the pods by their range.
+	// As docs/how-to/route-pod-traffic.md says it: its own members, and the pods by their range.
 	if c.Group, err = c.MakeGroup(t.Context(), "kubernetes-nodes", PodsCIDR.String()); err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"underlay/internal/gocommand"
+	"underlay/sandbox/gocommand"
 )
 
 // Module is a Go module that exists only to pin versions.

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"underlay/pkg/explain"
+	"underlay/cli/explain"
+	"underlay/test/internal/guide"
 )
 
 // patience is more than a busy machine needs to show an outage, or its end.
@@ -27,6 +28,22 @@ func (te *Terminal) Fix(object, contains string) {
 		te.t.Log(line)
 		te.Run(line)
 	}
+}
+
+// FixByManual waits until the fix of an object names a section of the manual, and runs the command of that section that
+// contains a text. values are pairs of a placeholder and its value.
+func (te *Terminal) FixByManual(object, contains string, values ...string) {
+	te.t.Helper()
+	var section string
+	te.await(object, "a section of the manual with "+contains, func(c *explain.Chain) bool {
+		if c.Broken != "" {
+			section = guide.Referenced(te.t, strings.Join(c.BrokenHop().Fix, "\n"))
+		}
+		return strings.Contains(section, contains)
+	})
+	lines := strings.Split(strings.ReplaceAll(section, "\\\n", ""), "\n")
+	at := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, contains) })
+	te.Run(strings.NewReplacer(values...).Replace(lines[at]))
 }
 
 // Works waits until no hop of an object fails or waits. It ignores the controller manager, and the hops named.

@@ -21,17 +21,15 @@ type outage struct {
 	cuts bool
 }
 
-// outages lack a disabled listener: without any other, the test bed's load balancer stays PENDING_UPDATE.
+// outages lack a disabled listener: without any other, the test bed's load balancer stays PENDING_UPDATE. They also
+// lack the faults for which explain only names a section of the manual.
 var outages = []outage{
 	{"disabled load balancer", "openstack loadbalancer set --disable --wait $BALANCER", "load balancer", true},
 	{"other clients allowed", "openstack loadbalancer listener set --allowed-cidr 10.9.9.9/32 --wait $LISTENER", "listeners", true},
 	{"disabled pool", "openstack loadbalancer pool set --disable --wait $POOL", "pools", true},
 	{"member without weight", "openstack loadbalancer member set --weight 0 --wait $POOL node-1", "members", true},
-	{"disabled monitor", "openstack loadbalancer healthmonitor set --disable --wait $(openstack loadbalancer healthmonitor list -f value -c id)", "pools", false},
 	{"detached floating IP", "openstack floating ip unset --port $ADDRESS", "address", true},
 	{"disabled router", "openstack router set --disable $ROUTER", "router", true},
-	{"route that takes the replies", "openstack router add route --route destination=128.0.0.0/1,gateway=192.168.11.254 $ROUTER", "router", true},
-	{"host route that takes the replies", "openstack subnet set --host-route destination=0.0.0.0/0,gateway=192.168.11.254 $SUBNET", "router", false},
 	{"disabled network", "openstack network set --disable $NETWORK", "port", false},
 	{"disabled port", "openstack port set --disable $PORT", "port", true},
 	{"port without groups", "openstack port set --no-security-group $PORT", "security groups", true},

@@ -148,13 +148,13 @@ func (l *lab) followService(s *corev1.Service) {
 func (l *lab) addPod(service, name, node, address string, gates ...corev1.PodReadinessGate) {
 	l.t.Helper()
 	pods := l.Client.CoreV1().Pods(metav1.NamespaceDefault)
-	p := kubetest.Create(l.t, pods, &corev1.Pod{
+	p := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": service}},
 		Spec: corev1.PodSpec{
 			NodeName: node, ReadinessGates: gates, TerminationGracePeriodSeconds: new(int64(0)),
 			Containers: []corev1.Container{{Name: "server", Image: "server"}},
 		},
-	})
+	}
 	ready := corev1.PodCondition{Type: corev1.PodReady, Status: corev1.ConditionTrue}
 	if len(gates) > 0 {
 		ready.Status, ready.Reason = corev1.ConditionFalse, "ReadinessGatesNotReady"
@@ -162,9 +162,7 @@ func (l *lab) addPod(service, name, node, address string, gates ...corev1.PodRea
 	p.Status = corev1.PodStatus{Phase: corev1.PodRunning, PodIP: address, PodIPs: []corev1.PodIP{{IP: address}}, Conditions: []corev1.PodCondition{
 		{Type: corev1.ContainersReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}, ready,
 	}}
-	if _, err := pods.UpdateStatus(l.t.Context(), p, metav1.UpdateOptions{}); err != nil {
-		l.t.Fatal(err)
-	}
+	kubetest.Create(l.t, pods, p)
 }
 
 // exclude takes a node out of all load balancers, until the returned function is called.

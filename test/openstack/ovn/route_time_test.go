@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"underlay/internal/nodestate"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/routes"
 	"underlay/test/internal/packets"
 	"underlay/test/internal/tenant"
 )
@@ -80,7 +80,7 @@ func timeJoin(changes watch.Interface) (times joinTimes) {
 		}
 		note(&times.podCIDR, node.Spec.PodCIDR != "")
 		note(&times.open, kubetest.Condition(node, corev1.NodeNetworkUnavailable) == corev1.ConditionFalse)
-		note(&times.initialized, !routes.Uninitialized(node))
+		note(&times.initialized, !nodestate.Uninitialized(node))
 		if times.open > 0 && times.initialized > 0 {
 			break
 		}

@@ -83,6 +83,7 @@ var balancerScenarios = []struct {
 	{"a restart leaves load balancers alone", restartBalancer},
 	{"a load balancer in ERROR is replaced", replaceBalancer},
 	{"nothing of a Service is left", deleteBalancer},
+	{"a single Service gets its address", timeSingleService},
 	{"a node joins five Services with one write for each pool", joinFiveServices},
 }
 

@@ -14,6 +14,32 @@ import (
 	"underlay/test/internal/testcluster"
 )
 
+// timeSingleService reports how long a new Service with one port waits for its address, and lists its calls. It does so
+// three times, because the controller manager learns from each load balancer how long the next one takes. The figures
+// depend on the machine, so they are not limited.
+func timeSingleService(t *testing.T, s *balancerSuite) {
+	for i := range 3 {
+		name := fmt.Sprint("single-", i)
+		s.on.proxy.Reset()
+		began := time.Now()
+		s.Serve(name, nil, testcluster.TCP(80))
+		for len(s.Service(name).Status.LoadBalancer.Ingress) == 0 {
+			if time.Since(began) > octaviaTime {
+				t.Fatalf("Service %s has no address after %s", name, octaviaTime)
+			}
+			time.Sleep(50 * time.Millisecond) // Until would poll too rarely for this measurement.
+		}
+		took := time.Since(began)
+		s.UntilEnsured(name, 1)
+		var calls []string
+		for _, call := range s.on.proxy.Calls() {
+			calls = append(calls, call.Pattern)
+		}
+		t.Logf("Service %s has its address after %.1f s, with %d calls:\n%s", name, took.Seconds(), len(calls), strings.Join(calls, "\n"))
+		s.Forget(name)
+	}
+}
+
 // joinFiveServices counts the calls for a node that joins five Services of two ports each. The number
 // of polls depends on how fast Octavia is, so they are reported and not limited.
 func joinFiveServices(t *testing.T, s *balancerSuite) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -121,7 +122,7 @@ func (in *Input) isReusable(f *tree.FloatingIP) bool {
 	desired := in.Desired.FloatingIP
 	inNetwork := desired.NetworkID == "" || f.NetworkID == "" || desired.NetworkID == f.NetworkID
 	inSubnet := len(desired.CIDRs) == 0 || slices.ContainsFunc(desired.CIDRs, func(cidr string) bool {
-		return (&tree.Subnet{CIDR: cidr}).Contains(f.Address)
+		return (&neutron.Subnet{CIDR: cidr}).Contains(f.Address)
 	})
 	fits := inNetwork && inSubnet && desired.BlockedReason == ""
 	return fits && in.belongsToService(f)

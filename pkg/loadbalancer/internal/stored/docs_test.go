@@ -68,7 +68,7 @@ func TestPage_HasEachEntry(t *testing.T) {
 	}
 }
 
-// The exported string constants are stored values and names of notes. The methods of releases.go have a table.
+// The exported string constants are stored values and names of notes. The methods of legacy.go have a table.
 func TestPage_HasEachValueAndInference(t *testing.T) {
 	page := readPage(t)
 	want := func(word string) {
@@ -83,7 +83,7 @@ func TestPage_HasEachValueAndInference(t *testing.T) {
 			t.Fatal(err)
 		}
 		for node := range ast.Preorder(file) {
-			if method, ok := node.(*ast.FuncDecl); ok && path == "releases.go" {
+			if method, ok := node.(*ast.FuncDecl); ok && path == "legacy.go" {
 				want(method.Name.Name)
 			}
 			if value, ok := node.(*ast.ValueSpec); ok && value.Names[0].IsExported() && len(value.Values) > 0 {

@@ -1,8 +1,9 @@
 // Package stored defines the format of the load-balancer-settings annotation. The controller uses it to store facts about
 // a Service that it needs after a restart and cannot read from the cloud.
 //
-// The annotation is a JSON object of strings. Older releases read it after a rollback, so an entry never changes its
-// key or its meaning. docs/developing/load-balancer-settings.md describes each entry, and how to add one.
+// The annotation is a JSON object of strings. Each release reads what any earlier one wrote, and the previous release
+// reads it after a rollback. So an entry never changes its key or its meaning.
+// docs/developing/load-balancer-settings.md describes each entry, and how to add one.
 package stored
 
 import "maps"
@@ -52,9 +53,7 @@ type Settings struct {
 	// ranges. It can also be NoPort or Unrestricted.
 	OpenIPv4Ports Entry[List]
 	// GlobalIPv6 and IPv6Clients record who is allowed to connect to the Service's global IPv6 address. Only one of
-	// them is set: IPv6Clients for an internal Service that outside clients might use, and GlobalIPv6 otherwise. With a
-	// single entry, a rollback would cut off those clients, because Underlay 0.3.0 blocks them for every internal
-	// Service that has a GlobalIPv6 entry.
+	// them is set: IPv6Clients for an internal Service that outside clients might use, and GlobalIPv6 otherwise.
 	GlobalIPv6  Entry[IPv6State]
 	IPv6Clients Entry[IPv6Clients]
 	// ConfinedPorts lists the ports that stay closed to the IPv6 internet because Underlay 0.3.0 closed them. The item

@@ -2,6 +2,7 @@
 # file replaces objects of an earlier one. host has files of the node that a Pod mounts. router: the pods' network is the tenant router, and
 # not an overlay. private: only what the distribution mounts knows the authority that signed the cloud's certificate. In files,
 # ${NAME} stands for what the cloud and the cluster have. read, owner and image are for docs/reference/distributions.md.
+# allow is the value of --allow-cluster-cidr, which the user has the distribution append to the arguments of the controller manager.
 - name: Upstream manifests
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, manifests]
   read: kubernetes/cloud-provider-openstack v1.36.0
@@ -24,6 +25,14 @@
   read: kubernetes-sigs/kubespray 46dbdd3 (August 2026)
   owner: kubespray, at every run
   image: "`external_openstack_cloud_controller_image_repo` and `…_tag`, `cinder_csi_plugin_image_repo` and `…_tag`"
+- name: kubespray, without a tunnel
+  objects: [account-ccm, rights-csi, accounts-csi, kubespray]
+  allow: 10.233.64.0/18
+  private: true
+  host: {/etc/kubernetes/cinder-cacert.pem: "${CA}"}
+  read: kubernetes-sigs/kubespray 46dbdd3 (August 2026)
+  owner: kubespray, at every run
+  image: "the same, and [`allow-cluster-cidr`](../how-to/use-a-cluster-installer.md#kubespray) in `external_openstack_cloud_controller_extra_args`"
 - name: kops
   objects: [rights-ccm, account-ccm, rights-csi, accounts-csi, kops]
   read: kubernetes/kops 268927e (August 2026)

@@ -1,0 +1,161 @@
+package explain
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/nodestate"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// proxy is the program that forwards connections from a node's NodePorts to the pods.
+type proxy struct {
+	// name is "kube-proxy" or the name of a network plugin. app is the value of appLabel on its pods.
+	name, app, namespace string
+	// pods has the proxy's pod on each node, preferably a ready one. It is empty if the cluster does not run the proxy in
+	// pods.
+	pods map[string]*v1.Pod
+	// cilium is also set if Cilium runs alongside kube-proxy.
+	cilium cilium
+}
+
+// appLabel is the label by which kubeadm, most distributions and the network plugins mark their agents.
+const appLabel = "k8s-app"
+
+const kubeProxy = "kube-proxy"
+
+// kubeProxyReplacements are the network plugins that can replace kube-proxy, by their value of appLabel.
+var kubeProxyReplacements = map[string]string{ciliumApp: "Cilium", "calico-node": "Calico", "kube-router": "kube-router"}
+
+// proxy finds the pods of kube-proxy or, in a cluster without any, those of a replacement.
+func (s *checker) proxy(ctx context.Context) *proxy {
+	return s.sharedProxy.get(func() *proxy {
+		apps := append([]string{kubeProxy}, slices.Sorted(maps.Keys(kubeProxyReplacements))...)
+		var found result[[]v1.Pod]
+		if s.snapshot.Namespace == metav1.NamespaceAll { // Calico's operator has its own namespace
+			found = s.snapshot.PodsWithOneOf(ctx, metav1.NamespaceAll, appLabel, apps)
+		}
+		if s.snapshot.Namespace != metav1.NamespaceAll || found.Err != nil {
+			found = s.snapshot.PodsWithOneOf(ctx, metav1.NamespaceSystem, appLabel, apps)
+		}
+		p := proxyOf(lists.Pointers(found.Value))
+		p.cilium = s.cilium(ctx, found)
+		return p
+	})
+}
+
+// proxyOf returns the proxy that the first pod belongs to. It ignores kube-proxy pods outside kube-system, because they
+// serve a nested cluster.
+func proxyOf(pods []*v1.Pod) *proxy {
+	pods = lists.Filter(pods, func(pod *v1.Pod) bool {
+		return pod.Labels[appLabel] != kubeProxy || pod.Namespace == metav1.NamespaceSystem
+	})
+	if len(pods) == 0 {
+		return &proxy{}
+	}
+	app := pods[0].Labels[appLabel]
+	p := &proxy{name: cmp.Or(kubeProxyReplacements[app], app), app: app, namespace: pods[0].Namespace, pods: map[string]*v1.Pod{}}
+	for _, pod := range pods {
+		same := pod.Labels[appLabel] == app && pod.Namespace == p.namespace
+		if same && (p.pods[pod.Spec.NodeName] == nil || podReady(pod)) {
+			p.pods[pod.Spec.NodeName] = pod
+		}
+	}
+	return p
+}
+
+// listPodsCommand returns the command that lists the proxy's pods, or "" if it has none.
+func (p *proxy) listPodsCommand() text.Command {
+	if len(p.pods) == 0 {
+		return ""
+	}
+	return text.Commandf("kubectl -n %s get pods -l %s -o wide", p.namespace, appLabel+"="+p.app)
+}
+
+// causes returns the cause to report for a node whose proxy pod is not ready, and the cause for a node without a proxy
+// pod.
+func (p *proxy) causes() (notReady, missing string) {
+	if p.app == kubeProxy {
+		return "Without kube-proxy, a node cannot forward traffic to the pods.",
+			"Unlike other nodes, this node has no kube-proxy pod. Unless the network plugin replaces it there, nothing forwards traffic to the pods."
+	}
+	replaces := "The cluster has no kube-proxy pods, so " + p.name + " probably replaces it. "
+	return replaces + "A node whose agent is not ready does not learn about new Services or pods, and forwards no traffic after a restart.",
+		replaces + "A node without its agent forwards no traffic to the pods."
+}
+
+// proxyHop checks whether the member nodes and their kube-proxy pods are ready.
+func (f *serviceFacts) proxyHop(m *backends) Hop {
+	if f.nodes.Err != nil {
+		return unknown(hopProxy, f.nodes.Err)
+	}
+	hosts := f.hostsOf(m, func(*backend) bool { return true })
+	if len(hosts) == 0 {
+		return none(hopProxy, "no node is expected to receive traffic")
+	}
+	var down []string
+	for _, host := range hosts {
+		if !nodestate.Ready(host.node) {
+			down = append(down, host.node.Name)
+		}
+	}
+	if len(down) > 0 {
+		h := affected(hopProxy, "nodes that are not Ready: "+joinTruncated(down), "The node's kubelet is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
+		if h.node = down[0]; slices.ContainsFunc(down, func(name string) bool { return f.hosts[name].cachedMachineHop().State != Broken }) {
+			h.State = Broken
+		}
+		return h.degradedIf(len(down) < len(hosts))
+	}
+	h := f.proxyPodsHop(hosts)
+	if h.State != OK {
+		return h
+	}
+	h.Evidence = step.Count(len(hosts), "node") + " Ready" + h.Evidence
+	if check := f.service.Spec.HealthCheckNodePort; f.hasLocalPolicy() && check != 0 && f.balancer.Value.Provider != tree.OVN {
+		h.Evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
+	}
+	return h
+}
+
+// proxyNameLabel assigns a Service to a proxy other than kube-proxy.
+const proxyNameLabel = "service.kubernetes.io/service-proxy-name"
+
+// proxyPodsHop checks the pods of kube-proxy, or of its replacement.
+func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
+	if _, other := f.service.Labels[proxyNameLabel]; other && !f.usesPodMembers() {
+		return unchecked(hopProxy, "kube-proxy ignores a Service with the label "+proxyNameLabel)
+	}
+	p := f.proxy
+	if len(p.pods) == 0 || f.usesPodMembers() {
+		return ok(hopProxy)
+	}
+	var failing, without []string
+	for _, host := range hosts {
+		switch pod := p.pods[host.node.Name]; {
+		case pod == nil && host.node.Labels[v1.LabelOSStable] != "windows": // on Windows, the proxy's pods have different labels
+			without = append(without, host.node.Name)
+		case pod != nil && !podReady(pod):
+			failing = append(failing, pod.Name)
+		}
+	}
+	serves := len(failing)+len(without) < len(hosts)
+	notReady, missing := p.causes()
+	switch {
+	case len(failing) > 0:
+		return broken(hopProxy, "pods that are not ready: "+joinTruncated(failing), notReady,
+			text.Commandf("kubectl -n %s describe pod %s", p.namespace, failing[0]), text.Commandf("kubectl -n %s logs %s", p.namespace, failing[0])).degradedIf(serves)
+	case len(without) > 0:
+		return broken(hopProxy, p.name+" has no pod on "+joinTruncated(without), missing,
+			"# compare the node selector and tolerations of the DaemonSet with the node:", text.Commandf("kubectl -n %s describe daemonset -l %s", p.namespace, appLabel+"="+p.app)).degradedIf(serves)
+	}
+	return ok(hopProxy, " and running "+p.name)
+}

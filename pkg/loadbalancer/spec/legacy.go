@@ -1,0 +1,108 @@
+package spec
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// This file preserves what earlier releases of Underlay left on a load balancer. Package stored infers which release
+// that was.
+
+// wasDrainedByV020 reports whether a member of an adopted load balancer has the given weight because Underlay 0.2.0
+// drained it. That release did not record the previous weight.
+func (builder *listenerBuilder) wasDrainedByV020(weight int) bool {
+	return weight == 0 && builder.lastApplied.PredatesAdoptedEntry()
+}
+
+// legacyIPv6Restriction lists the ports of an internal Service that stay closed to the IPv6 internet only because
+// Underlay 0.3.0 closed them. Each item is a port, such as "TCP/80", or stored.EveryPort.
+//
+// Underlay 0.3.0 was stricter than this release: it read ::/0 as "clients inside the project", and it closed new ports
+// even if the Service's other ports were open. The restriction ends when the user edits an internet-wide source range
+// such as ::/0.
+type legacyIPv6Restriction []string
+
+func (c legacyIPv6Restriction) coversAllPorts() bool { return slices.Contains(c, stored.EveryPort) }
+
+func (c legacyIPv6Restriction) covers(port tree.Key) bool {
+	return c.coversAllPorts() || slices.Contains(c, port.String())
+}
+
+// findLegacyIPv6Restriction returns the ports that Underlay 0.3.0 closed to the IPv6 internet. The first reconcile
+// after the upgrade finds them in the cloud. Later ones read them from the load-balancer-settings annotation.
+func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
+	if !r.internal || r.hasSourceRanges && r.ipv6InternetRanges == "" || !r.mayHaveGlobalVIP() {
+		return nil
+	}
+	last := &r.lastApplied
+	if last.WrittenByV040OrLater() {
+		recorded := legacyIPv6Restriction(last.ConfinedPorts.Value().Items())
+		liftedSince := recorded.coversAllPorts() && last.IPv6Clients.HasValue()
+		if liftedSince || !last.ConfinedRanges.Is(stored.List(r.ipv6InternetRanges)) {
+			return nil
+		}
+		return recorded
+	}
+	if r.hasSourceRanges && last.GlobalIPv6.Is(stored.Confined) && !r.currentlyAllowsIPv6Internet() {
+		return legacyIPv6Restriction{stored.EveryPort}
+	}
+	restrictedByDefault := !r.hasSourceRanges && !r.keepsPublicIPv6Access()
+	newlyInternal := !r.hasIngress || last.GlobalIPv6.Is(stored.Public)
+	if restrictedByDefault || newlyInternal {
+		return nil
+	}
+	return lists.Map(lists.Filter(r.ownListeners(), allowsOnlyInternalIPv6Clients), func(l *tree.Listener) string { return l.Key().String() })
+}
+
+// recordInSettings saves the restricted ports in applied, the next value of the load-balancer-settings annotation. It
+// also saves ipv6InternetRanges, the Service's internet-wide source ranges, so that a later reconcile notices when the
+// user edits them and ends the restriction.
+func (c legacyIPv6Restriction) recordInSettings(applied *stored.Settings, internetRanges string) {
+	if len(c) > 0 {
+		applied.ConfinedPorts.Set(stored.ListOf(c))
+		applied.ConfinedRanges.Set(stored.List(internetRanges))
+	}
+}
+
+// warnAboutRestriction queues an informational warning that lists the restricted ports, and tells the user how to end the
+// restriction.
+func (c legacyIPv6Restriction) warnAboutRestriction(intent *Intent) {
+	if len(c) == 0 {
+		return
+	}
+	remedy := "list them in " + sourceRangesField
+	if intent.hasSourceRanges {
+		remedy = "replace " + intent.ipv6InternetRanges + " in " + cmp.Or(intent.ranges.key, sourceRangesField) + " with their ranges"
+	}
+	everybody := "::/0"
+	if intent.ipv6InternetRanges == everybody {
+		everybody = "2000::/3 and fc00::/7"
+	}
+	intent.addAdvice(IPv6ClientsRestricted, "the Service is internal, and allows only IPv6 clients inside the project, as it did before the upgrade (ports: %s); "+
+		"to choose the clients, %s; use %s for all", strings.Join(lists.Abridged(c, 5), ", "), remedy, everybody)
+}
+
+// allowsOnlyInternalIPv6Clients reports whether the listener's allowed CIDRs look like the controller's restriction to
+// internal clients: they contain all private IPv6 ranges, but no internet-wide range. It is false for the Prometheus
+// listener.
+func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
+	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
+	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }
+	allowsPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
+	return allowsPrivate && !allowed.allowsIPv6Internet() && l.Protocol != tree.Prometheus
+}
+
+// StaysConfined reports whether the controller blocks the IPv6 internet on some ports of a Service, regardless of the
+// source ranges, because Underlay 0.3.0 blocked it there and the upgrade preserved that restriction.
+func StaysConfined(service *v1.Service) bool {
+	return Input{Service: service}.lastApplied().ConfinedPorts.HasValue()
+}
