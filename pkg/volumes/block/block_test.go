@@ -84,3 +84,23 @@ func TestIsTemporary_NotInheritedFromABackup(t *testing.T) {
 		t.Errorf("got %t, %t and %t, want only the first", temporary.IsTemporary(), restored.IsTemporary(), ordinary.IsTemporary())
 	}
 }
+
+func TestHandedOverTo_NotInheritedFromABackup(t *testing.T) {
+	metadata := map[string]string{block.MetadataHandedOverTo: "pv-original"}
+	for id, want := range map[string]string{"original": "pv-original", "restored": ""} {
+		if got := (block.Volume{ID: id, Metadata: metadata}).HandedOverTo(); got != want {
+			t.Errorf("volume %s: got %q, want %q", id, got, want)
+		}
+	}
+}
+
+func TestIdleStatus(t *testing.T) {
+	v := block.Volume{Status: block.StatusErrorExtending}
+	if got := v.IdleStatus(); got != block.StatusAvailable {
+		t.Errorf("without an attachment: got %q, want available", got)
+	}
+	v.Attachments = []block.Attachment{{ServerID: "s1"}}
+	if got := v.IdleStatus(); got != block.StatusInUse {
+		t.Errorf("with an attachment: got %q, want in-use", got)
+	}
+}
