@@ -11,7 +11,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
-	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -28,7 +27,7 @@ type backend struct {
 	// shouldRespond is true if the member should respond. With externalTrafficPolicy Local, that is true only for nodes with a
 	// ready pod.
 	shouldRespond bool
-	// leaving is true if the member's node or pod is down or is being removed, so that it need not accept connections.
+	// leaving is true if the member's node or pod is not usable or is about to leave, so that it need not accept connections.
 	// unrecognized is true if the member is neither a node nor a pod of the Service.
 	leaving, unrecognized bool
 	// monitored is true if a health monitor decides whether the member receives connections.
@@ -106,7 +105,7 @@ func (f *serviceFacts) backends() *backends {
 	m := &backends{}
 	podNodes, known := f.nodesWithPods()
 	selected, limit := f.selectedNodes(), spec.MemberLimit(f.service, f.config.LoadBalancer)
-	eligible := lists.Filter(selected, func(n *v1.Node) bool { return !spec.Draining(n) })
+	eligible := lists.Filter(selected, func(n *v1.Node) bool { return !spec.MayBeLeftOut(f.service, n, f.now) })
 	lacking := 0 // the number of members that the pools lack in total
 	for _, port := range f.service.Spec.Ports {
 		l := f.listener(keyOf(port))
@@ -114,17 +113,20 @@ func (f *serviceFacts) backends() *backends {
 			continue
 		}
 		pods, has := f.targets(port), map[string]bool{}
-		podAt := byTarget(pods)
+		podAt, occupied := byTarget(pods), sets.New[string]()
 		for _, member := range f.members.Value[l.Pool.ID] {
 			b := backend{key: l.Key(), poolID: l.Pool.ID, member: member, shouldRespond: true, monitored: f.monitored(l)}
 			if port.NodePort == 0 {
 				f.matchMemberToPod(&b, podAt[member.Target])
 			} else if n := f.nodeAt[member.Address]; n != nil {
-				b.node, b.host, b.leaving, b.shouldRespond = n, n, spec.Draining(n), !f.hasLocalPolicy() || known && podNodes[n.Name]
+				b.node, b.host, b.leaving, b.shouldRespond = n, n, spec.MayBeLeftOut(f.service, n, f.now), !f.hasLocalPolicy() || known && podNodes[n.Name]
 			} else {
 				b.unrecognized = f.nodes.Err == nil
 			}
 			m.all, has[b.label()], has[member.String()] = append(m.all, b), true, true
+			if hasGivenUpPlace := b.leaving && b.drained(); b.node != nil && !hasGivenUpPlace {
+				occupied.Insert(b.node.Name)
+			}
 		}
 		var missing []string
 		absent := lists.Filter(eligible, func(n *v1.Node) bool { return !has[n.Name] })
@@ -134,9 +136,8 @@ func (f *serviceFacts) backends() *backends {
 		case port.NodePort == 0:
 		case f.wantsOnlyNodesWithPods(f.pool(l)):
 			missing = lists.Filter(lists.Map(absent, (*v1.Node).GetName), nodesOf(pods, (*target).ready).Has)
-		case len(selected) > limit: // any Ready node can take a free place
-			ready := lists.Filter(absent, func(n *v1.Node) bool { return !nodestate.NotReady(n) })
-			if free := min(limit-(len(eligible)-len(absent)), len(ready)); free > 0 {
+		case len(selected) > limit: // any usable node can take a free place
+			if free := min(limit-len(occupied), len(absent)); free > 0 {
 				m.missing, lacking = append(m.missing, step.Count(free, "node")), lacking+free
 			}
 		default:

@@ -20,9 +20,12 @@ func Uninitialized(node *v1.Node) bool {
 }
 
 // ReadyCondition returns the Node's Ready condition, or the zero value if it has none.
-func ReadyCondition(node *v1.Node) v1.NodeCondition {
+func ReadyCondition(node *v1.Node) v1.NodeCondition { return Condition(node, v1.NodeReady) }
+
+// Condition returns the Node's condition of this type, or the zero value if it has none.
+func Condition(node *v1.Node, kind v1.NodeConditionType) v1.NodeCondition {
 	for _, c := range node.Status.Conditions {
-		if c.Type == v1.NodeReady {
+		if c.Type == kind {
 			return c
 		}
 	}
@@ -85,9 +88,7 @@ func Outdated(node *v1.Node) bool { return hasTaint(node, "node.cluster.x-k8s.io
 
 // NetworkUnavailable reports whether the Node's NetworkUnavailable condition is True.
 func NetworkUnavailable(node *v1.Node) bool {
-	return slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
-		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue
-	})
+	return Condition(node, v1.NodeNetworkUnavailable).Status == v1.ConditionTrue
 }
 
 func hasTaint(node *v1.Node, keys ...string) bool {

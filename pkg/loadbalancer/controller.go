@@ -80,6 +80,7 @@ type Controller struct {
 	services          serviceLister
 	states            stateStore
 	unready           unreadyServices
+	nodeFailures      nodeFailures
 	addressConflicts  addressConflictState
 	certificateCensus certificates.Census
 	certificateLister certificateLister

@@ -33,6 +33,7 @@
 //	address_guard.go   the lock and the final check before an address is attached, detached or released
 //	adoption.go        tagging the load balancers that kubernetes/cloud-provider-openstack created
 //	local_endpoints.go reading the pods of a Service whose members are the nodes with a pod
+//	node_failures.go   remembering failed nodes, so that a flapping one stays out of the pools
 //	node_search.go     trying other nodes while no member passes its health checks
 //	stopped_nodes.go   delaying member updates while an amphora may be down together with a node
 //	tls_rollback.go    reverting TLS settings that HAProxy rejects
@@ -56,7 +57,7 @@
 //	cloudapi           the interface to OpenStack
 //	internal/address   whether a floating IP is attached, detached, retained or released (pure)
 //	internal/repair    whether a load balancer is kept, failed over or replaced (pure)
-//	internal/subset    which nodes are members if there are more than the limit (pure)
+//	internal/subset    which nodes get connections with externalTrafficPolicy=Cluster (pure)
 //	internal/health    detection of load balancers that are unresponsive or have no traffic
 //	internal/stored    the format of the state that is stored on a Service (pure)
 //

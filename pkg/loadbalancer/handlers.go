@@ -47,11 +47,6 @@ func (c *Controller) anyNodeBeingRemoved() bool {
 	return slices.ContainsFunc(c.listNodes(), func(n *v1.Node) bool { return spec.Draining(n) && !spec.Down(n) })
 }
 
-// anyServiceLimitsNodes reports whether the members of a Service are a subset of the nodes.
-func (c *Controller) anyServiceLimitsNodes() bool {
-	return slices.ContainsFunc(c.states.summaries(), func(s serviceSummary) bool { return s.selection.Limited })
-}
-
 // SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
 func (c *Controller) SecretChanged(namespace, name string) {
 	for _, s := range c.states.summaries() {
@@ -110,10 +105,20 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 		default: // a change is already waiting
 		}
 	}
-	return cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: changed, UpdateFunc: func(before, after any) {
+	deleted := func(object any) {
+		if name, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil {
+			c.nodeFailures.forget(name)
+		}
+		changed(object)
+	}
+	return cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: deleted, UpdateFunc: func(before, after any) {
 		old, ok := before.(*v1.Node)
 		current, currentOK := after.(*v1.Node)
-		if ok && currentOK && c.nodeChangeAffectsMembers(old, current) {
+		if !ok || !currentOK {
+			return
+		}
+		c.nodeFailures.observe(old, current)
+		if c.nodeChangeAffectsMembers(old, current) {
 			changed(current)
 		}
 	}}
@@ -134,25 +139,24 @@ func statusOverwritten(old, current *v1.Service) bool {
 
 // nodeChangeAffectsMembers reports whether the update of a node can change the pool members of any Service.
 func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
-	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
-		if state(old) != state(current) {
-			return true
-		}
+	was, is := spec.NodeStatus(old), spec.NodeStatus(current)
+	if was.Condition != is.Condition || was.Departure != is.Departure || spec.Excluded(old) != spec.Excluded(current) {
+		return true
 	}
-	if nodestate.NotReady(old) != nodestate.NotReady(current) && (c.anyServiceLimitsNodes() || c.anyNodeBeingRemoved()) {
+	if nodestate.NotReady(old) != nodestate.NotReady(current) && c.anyNodeBeingRemoved() {
 		return true
 	}
 	sameServer := old.Spec.ProviderID == current.Spec.ProviderID && slices.Equal(old.Status.Addresses, current.Status.Addresses)
 	return !sameServer || c.nodeSelectionChanged(old, current)
 }
 
-// anyNodeBecameUnusable reports whether a previously usable node is now deleted, excluded from load balancers, or
-// draining.
+// anyNodeBecameUnusable reports whether a previously usable node is now deleted, excluded from load balancers, cordoned
+// or draining.
 func anyNodeBecameUnusable(before, now []*v1.Node) bool {
 	serving := func(nodes []*v1.Node) sets.Set[string] {
 		names := sets.New[string]()
 		for _, n := range nodes {
-			if !spec.Excluded(n) && !spec.Draining(n) {
+			if !spec.Excluded(n) && !spec.Draining(n) && !n.Spec.Unschedulable {
 				names.Insert(n.Name)
 			}
 		}

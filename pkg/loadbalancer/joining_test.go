@@ -24,14 +24,14 @@ func TestNodes_GradualJoin(t *testing.T) {
 		if calls := w.cloud.Count("*"); calls > 0 {
 			t.Errorf("%d calls for a node without an address", calls)
 		}
-		w.changeNode(2, func(n *v1.Node) { n.Status.Addresses = addresses })
+		w.changeNode(2, func(n *v1.Node) { n.Status.Addresses, n.Spec.Taints = addresses, n.Spec.Taints[1:] })
 		pass(10 * time.Second)
 		if wrong := w.flaw("web"); wrong != "" {
 			t.Error(wrong)
 		}
 		w.awaitDriftCheck()
 		w.cloud.ResetCalls()
-		for range 3 {
+		for range 2 {
 			w.changeNode(2, func(n *v1.Node) { n.Spec.Taints = n.Spec.Taints[1:] })
 			pass(10 * time.Second)
 		}

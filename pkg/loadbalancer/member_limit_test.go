@@ -208,18 +208,16 @@ func TestMemberLimit_LargerPoolShrinksWithItsNodes(t *testing.T) {
 		w := newFixture(t, 5, configured("lb-provider=ovn", limitOfThree))
 		w.upstreamLocalService(false, func(*v1.Service) {})
 		defer w.start().end()
-		w.join(5)
-		w.setReadiness(v1.ConditionUnknown, 4)
+		w.join(6) // not the first node of the Service's order
 		pass(5 * time.Minute)
 		w.wantMemberNodes("after the migration", "web", 0, 1, 2, 3, 4)
-		w.setReadiness(v1.ConditionTrue, 4)
 		w.leave(0)
 		w.leave(1)
 		pass(time.Minute)
 		w.wantMemberNodes("two nodes have left", "web", 2, 3, 4)
 		w.leave(2)
 		pass(time.Minute)
-		w.wantMemberNodes("a third has left", "web", 3, 4, 5)
+		w.wantMemberNodes("a third has left", "web", 3, 4, 6)
 	})
 }
 
@@ -229,13 +227,14 @@ func TestMemberLimit_NewPortAndNewBalancerUseSameNodes(t *testing.T) {
 		w.setReadiness(v1.ConditionFalse, first) // so that a fresh choice would differ
 		pass(2 * time.Minute)
 		w.setReadiness(v1.ConditionTrue, first)
-		want := w.wantMemberCount("a member was NotReady", 3)
+		pass(time.Minute)
+		want := w.wantMemberCount("a member was NotReady", 4)
 		w.change("web", func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, tcp(443)) })
 		pass(time.Minute)
-		w.wantMemberCount("a port was added", 3)
+		w.wantMemberCount("a port was added", 4)
 		w.change("web", annotate("lb-provider", "ovn"))
 		w.replaceWeb()
-		if got := w.wantMemberCount("after a replacement", 3); !slices.Equal(got, want) || w.inUse("web").Provider != "ovn" {
+		if got := w.wantMemberCount("after a replacement", 4); !slices.Equal(got, want) || w.inUse("web").Provider != "ovn" {
 			t.Errorf("got the nodes %v with %s, want %v with ovn", got, w.inUse("web").Provider, want)
 		}
 	})
@@ -264,7 +263,7 @@ func TestMemberLimit_OnlyMemberIsReplacedAtOnce(t *testing.T) {
 	})
 }
 
-func TestMemberLimit_GroupOnlyOnMembers(t *testing.T) {
+func TestMemberLimit_NodesWithSecurityGroup(t *testing.T) {
 	forEachProvider(t, func(t *testing.T, provider string) {
 		inBubble(t, func(t *testing.T) {
 			w := newFixture(t, 8, managedGroups, configured(provider, limitOfThree))
@@ -283,14 +282,32 @@ func TestMemberLimit_GroupOnlyOnMembers(t *testing.T) {
 			w.service("web", nil)
 			w.settle(time.Minute)
 			serving = true
-			for _, when := range []string{"a new Service", "a member was replaced"} {
-				members := w.wantMemberCount(when, 3)
-				if got := w.nodesWithGroup(); !slices.Equal(got, members) {
-					t.Errorf("%s: the nodes %v have the security group, want %v", when, got, members)
+			wantGroupOn := func(when string, want []int) {
+				t.Helper()
+				if got := w.nodesWithGroup(); !slices.Equal(got, lists.Unique(want)) {
+					t.Errorf("%s: the nodes %v have the security group, want %v", when, got, want)
 				}
-				w.setReadiness(v1.ConditionFalse, members[0])
-				pass(3 * time.Minute)
 			}
+			first := w.wantMemberCount("a new Service", 3)
+			wantGroupOn("a new Service", first)
+			w.setCordon(true, first...)
+			pass(3 * time.Minute)
+			second := w.wantMemberCount("the members are cordoned", 3)
+			if provider == "lb-provider=ovn" {
+				wantGroupOn("the members are cordoned", second)
+				return
+			}
+			w.setCordon(false, first...)
+			pass(3 * time.Minute)
+			if got := len(w.balancer("web").Pools[0].Members); got != 4 {
+				t.Errorf("after the uncordon: got %d members, want 4", got)
+			}
+			wantGroupOn("two nodes are former members", slices.Concat(first, second))
+			for _, i := range first {
+				w.changeNode(i, func(n *v1.Node) { n.Labels = map[string]string{v1.LabelNodeExcludeBalancers: "true"} })
+			}
+			pass(3 * time.Minute)
+			wantGroupOn("they are excluded", second)
 		})
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
 )
 
@@ -126,5 +127,36 @@ func TestMembers_SubnetGone(t *testing.T) {
 		if live, dead := w.serving("web"); live != 3 || dead > 0 {
 			t.Errorf("%d members are live nodes and %d are gone, want 3 and 0", live, dead)
 		}
+	})
+}
+
+func TestMemberQuota_OptionalMembersFailNoService(t *testing.T) {
+	forEachProvider(t, func(t *testing.T, provider string) {
+		life(t, 4, []string{provider, "max-member-nodes=4"}, nil, func(t *testing.T, w *fixture, p *process) {
+			w.cloud.SetLoadBalancerQuota(w.cloud.ProjectID(), "member", 8)
+			node := w.node(4)
+			node.Labels = map[string]string{v1.LabelTopologyZone: "b"}
+			kubetest.Create(t, w.kube.CoreV1().Nodes(), node)
+			pass(30 * time.Minute)
+			w.wantServingNodes("the quota has no room for the new zone", 0, 1, 2, 3)
+			if writes := len(w.writes()); writes > 8 {
+				t.Errorf("got %d refused writes in half an hour", writes)
+			}
+
+			w.setCordon(true, 0)
+			pass(15 * time.Second)
+			w.wantServingNodes("a member is cordoned", 1, 2, 3, 4)
+
+			node = w.node(5)
+			node.Labels = map[string]string{v1.LabelTopologyZone: "c"}
+			kubetest.Create(t, w.kube.CoreV1().Nodes(), node)
+			pass(time.Minute)
+			w.cloud.SetLoadBalancerQuota(w.cloud.ProjectID(), "member", -1)
+			pass(15 * time.Minute)
+			w.wantServingNodes("the quota is lifted", 1, 2, 3, 4, 5)
+			if said := p.said(); len(said) > 0 {
+				t.Errorf("got the events %q, want none", said)
+			}
+		}, tcp(80), tcp(443))
 	})
 }

@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -26,6 +27,8 @@ import (
 type nodeSearchTimer struct {
 	since   time.Time
 	members sets.Set[string]
+	// added has the members whose health checks are not conclusive yet.
+	added sets.Set[string]
 	// withoutPods is true if the Service has no healthy member, but no ready endpoint either.
 	withoutPods bool
 }
@@ -37,7 +40,11 @@ func (t *nodeSearchTimer) elapsed(pools []*tree.Pool, withoutPods bool) time.Dur
 		members.Insert(lists.Map(pool.Members, func(m tree.Member) string { return m.Address })...)
 	}
 	if t.since.IsZero() || t.withoutPods != withoutPods || !t.members.Equal(members) {
-		*t = nodeSearchTimer{since: time.Now(), members: members, withoutPods: withoutPods}
+		added := t.added
+		if !t.since.IsZero() {
+			added = added.Union(members.Difference(t.members))
+		}
+		*t = nodeSearchTimer{since: time.Now(), members: members, added: added, withoutPods: withoutPods}
 	}
 	return time.Since(t.since)
 }
@@ -65,7 +72,7 @@ func (c *Controller) decideNodeSearch(ctx context.Context, timer *nodeSearchTime
 		return search, 0
 	}
 	var noneHealthy bool
-	if search.Health, noneHealthy = evaluateHealthChecks(pools, statuses, observed.kube.Nodes); noneHealthy {
+	if search.Health, noneHealthy = evaluateHealthChecks(pools, statuses, observed.kube.Nodes); noneHealthy && observed.intent.LimitsNodes() {
 		search.NodesWithPods, err = endpoints.ReadyNodes(ctx, c.kubernetes, observed.kube.Service)
 		if err != nil && !errors.Is(err, endpoints.ErrForbidden) {
 			klog.FromContext(ctx).V(2).Info("Cannot read the endpoints; keeping the members", "err", err)
@@ -74,7 +81,11 @@ func (c *Controller) decideNodeSearch(ctx context.Context, timer *nodeSearchTime
 		search.Failing = err != nil || len(search.NodesWithPods) > 0 // without the permission, assume that there are pods
 	}
 	detection := slices.Max(lists.Map(pools, func(pool *tree.Pool) time.Duration { return pool.Monitor.Detection() }))
-	switch wait = detection + heartbeatPeriod - timer.elapsed(pools, noneHealthy && !search.Failing); {
+	if wait = detection + heartbeatPeriod - timer.elapsed(pools, noneHealthy && !search.Failing); wait <= 0 {
+		timer.added = nil
+	}
+	maps.DeleteFunc(search.Health, func(address string, _ int) bool { return timer.added.Has(address) })
+	switch {
 	case !search.Failing && !onTrial:
 	case wait > 0:
 		return search, wait
@@ -107,7 +118,12 @@ func evaluateHealthChecks(pools []*tree.Pool, statuses map[string][]tree.Member,
 // of members from being reported as a repair.
 func (r *reconcile) followSelection(observed *observation) {
 	selection := observed.desired.Selection
-	r.request.changed = r.request.changed || selection.Reselected
+	reported := &r.state.reported
+	r.request.changed = r.request.changed || selection.Reselected || reported.expectsMemberChange
+	reported.expectsMemberChange = selection.RecheckAfter > 0
+	if selection.HasOptionalMembers && !r.state.memberQuotaAt.IsZero() { // the quota refused them earlier
+		r.request.changed = true
+	}
 	r.requeueAfter(selection.RecheckAfter)
 	r.requeueAfter(observed.nodeSearchWait)
 }

@@ -61,6 +61,7 @@ func (c *Controller) resolveDesiredState(ctx context.Context, state *serviceStat
 	facts.StoredCertificates = observed.actual.Certificates
 	facts.Certificates = set.Choose(ctx, in.Cluster, observed.intent.Secrets(), b, listErr)
 	facts.Previous, facts.RefusedMembers, facts.Now = observed.previousBalancers(), state.refusedMembers, time.Now()
+	facts.MemberQuotaReached, facts.RejoinDelays = state.memberQuotaReached(), c.nodeFailures.rejoinDelays()
 	observed.addLocalEndpoints(ctx, &facts)
 	facts.Search, observed.nodeSearchWait = c.decideNodeSearch(ctx, &state.nodeSearch, observed, facts)
 

@@ -58,6 +58,12 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 			return r.backOff(log, s, plan.ErrPostponed, retry.Lacking)
 		}
 	case plan.SetMembers:
+		if errors.Is(err, cloud.ErrQuota) {
+			state.memberQuotaAt = time.Now()
+			if observed.desired.Selection.HasOptionalMembers {
+				return nextIteration() // the next plan omits them
+			}
+		}
 		if partial, ok := errors.AsType[*apply.PartialError](err); ok {
 			c.events.Event(state.service, signals.MembersRefused, partial.Error(), partial.Error())
 			state.refusedMembers = state.refusedMembers.Union(sets.New(partial.Invalid...))

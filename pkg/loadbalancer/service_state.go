@@ -37,9 +37,16 @@ type serviceState struct {
 	nodeSearch      nodeSearchTimer
 	// refusedMembers has the addresses that Octavia has rejected as members, so that other nodes are preferred.
 	refusedMembers sets.Set[string]
+	// memberQuotaAt is when Octavia last refused members because of the project's quota, or zero.
+	memberQuotaAt time.Time
 	// edited is true if the Service has changed since this process first observed it.
 	edited   bool
 	reported reportedState
+}
+
+// memberQuotaReached reports whether the Service should do without its optional members for now.
+func (s *serviceState) memberQuotaReached() bool {
+	return time.Since(s.memberQuotaAt) < 2*retry.Lacking.Limit // longer than any backoff of the members that it needs
 }
 
 // reportedState remembers the events, logs and metrics that were emitted for a Service, to avoid repeating them.
@@ -68,6 +75,8 @@ type reportedState struct {
 	repairTimes []time.Time
 	// backendsHash identifies the members and ports that the last call of detectBackendChange saw.
 	backendsHash uint64
+	// expectsMemberChange is true if the last choice of members was due to change with time alone.
+	expectsMemberChange bool
 }
 
 // serviceSummary is the part of a Service's in-memory state that other goroutines are allowed to read.

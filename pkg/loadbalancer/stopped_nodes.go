@@ -51,8 +51,12 @@ type amphoraWait struct {
 // If so, it schedules the next check.
 func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
 	w, b := &r.state.amphora, observed.actual.Balancer
-	if b == nil || !tree.IsAmphora(b.Provider) || !stepsOnlyAffectStoppedNodes(steps, &observed.kube, observed.desired.Selection.Limited) {
+	if b == nil || !tree.IsAmphora(b.Provider) {
 		*w = amphoraWait{}
+		return false
+	}
+	if !stepsOnlyAffectStoppedNodes(steps, &observed.kube, observed.desired.Selection.Limited) {
+		c.prepareAmphoraWait(ctx, w, observed)
 		return false
 	}
 	if w.began.IsZero() {
@@ -77,8 +81,23 @@ func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, obser
 	return true
 }
 
+// prepareAmphoraWait ends the wait. If an unreachable member is about to be drained, it takes the first reading of the
+// statistics now, so that a running amphora does not delay that.
+func (c *Controller) prepareAmphoraWait(ctx context.Context, w *amphoraWait, observed *observation) {
+	selection := observed.desired.Selection
+	switch {
+	case !selection.HasUnreachableMember || selection.RecheckAfter == 0:
+		*w = amphoraWait{}
+	case !w.began.IsZero() || w.firstStatistics == nil:
+		*w = amphoraWait{}
+		if now, err := c.applier.Cloud.Statistics(ctx, observed.actual.Balancer.ID); err == nil {
+			w.firstStatistics = &now
+		}
+	}
+}
+
 // stepsOnlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing
-// else on the load balancer. If limited is true, they may also add a substitute for each such member, as long as the pool
+// else on the load balancer. If limited is true, they may also add substitutes for such members, as long as the pool
 // has another member that can serve in the meantime.
 func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, limited bool) bool {
 	if !hasStep[plan.SetMembers](steps) {
@@ -90,7 +109,7 @@ func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, limited boo
 		if set, ok := s.(plan.SetMembers); ok {
 			affected := slices.Concat(set.Changed, set.Removed)
 			serving := lists.Filter(set.Members, func(m tree.Member) bool { return onRunningNode(m.Target) && ptr.Deref(m.Weight, 1) > 0 })
-			addsOnlySubstitutes := limited && len(set.Added) <= len(affected) && len(serving) > len(set.Added)
+			addsOnlySubstitutes := limited && len(affected) > 0 && len(serving) > len(set.Added)
 			return len(set.Added) > 0 && !addsOnlySubstitutes || slices.ContainsFunc(affected, onRunningNode)
 		}
 		return !step.Is[plan.SetPortGroups](s)

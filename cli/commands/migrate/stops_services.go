@@ -169,7 +169,15 @@ func (c *change) poolLosses(s plan.UpdatePool) []string {
 	)
 }
 
-// memberLosses ignores members of nodes that are gone or down, and nodes that stay members at another address or port.
+// isUnusable reports whether the node gets no connections of the Service because of its status.
+func (c *change) isUnusable(node *v1.Node) bool {
+	if c.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
+		return spec.Down(node)
+	}
+	return !spec.NodeStatus(node).Usable()
+}
+
+// memberLosses ignores members of nodes that are gone or unusable, and nodes that stay members at another address or port.
 func (c *change) memberLosses(s plan.SetMembers) []string {
 	if len(s.Members) == 0 {
 		return when(len(s.Removed) > 0, "lose all members of a pool")
@@ -179,7 +187,7 @@ func (c *change) memberLosses(s plan.SetMembers) []string {
 		addresses := ipsOf(node.Status.Addresses)
 		removed := slices.ContainsFunc(s.Removed, func(t tree.Target) bool { return slices.Contains(addresses, t.Address) })
 		stays := slices.ContainsFunc(s.Members, func(m tree.Member) bool { return slices.Contains(addresses, m.Address) })
-		if removed && !stays && !spec.Down(node) {
+		if removed && !stays && !c.isUnusable(node) {
 			lost = append(lost, node.Name)
 		}
 	}

@@ -123,10 +123,18 @@ func (i *Inventory) listPortsCoveringNodes(ctx context.Context, maxAge time.Dura
 		return nil, err
 	}
 	index := i.neutron.portIndexFor(ports)
-	complete := userPortID == "" || index.Port(userPortID) != nil
-	complete = complete && spec.HasPortsOfNodes(index, nodes)
-	if !complete {
-		return i.cloud.Ports(ctx, Recent)
+	hasUserPort := userPortID == "" || index.Port(userPortID) != nil
+	missing := spec.AddressesWithoutPort(index, nodes)
+	missingSince := i.neutron.recordMissingPorts(missing)
+	if hasUserPort && len(missing) == 0 {
+		return ports, nil
+	}
+	if ports, err = i.cloud.Ports(ctx, Recent); err != nil {
+		return nil, err
+	}
+	// Even a recent list can be older than the port of a node that has just registered.
+	if age := time.Since(missingSince); age < Recent && len(spec.AddressesWithoutPort(i.neutron.portIndexFor(ports), nodes)) > 0 {
+		return i.cloud.Ports(ctx, age)
 	}
 	return ports, nil
 }

@@ -5,7 +5,10 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/spec"
 )
 
 // neutronCache holds the Neutron lists, and the indexes built from them, that all Services share. The zero value is ready
@@ -23,6 +26,21 @@ type neutronCache struct {
 	filters        *neutron.Filters
 	filteredPorts  []neutron.Port
 	filteredGroups []*neutron.SecurityGroup
+	// withoutPort has the node addresses that the last port list lacked. missingSince is when one was last added.
+	withoutPort  sets.Set[spec.NodeAddress]
+	missingSince time.Time
+}
+
+// recordMissingPorts records the node addresses that have no known port, and returns since when all of them have been known
+// to lack one.
+func (n *neutronCache) recordMissingPorts(missing []spec.NodeAddress) time.Time {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.withoutPort.HasAll(missing...) {
+		n.missingSince = time.Now()
+	}
+	n.withoutPort = sets.New(missing...)
+	return n.missingSince
 }
 
 // sameSlice reports whether two slices have the same length and backing array. This is a cheap way to tell that a

@@ -82,8 +82,7 @@ func DelaysRemoval(steps []step.Step) bool {
 	})
 }
 
-// PreparesSubstitute reports whether s adds the managed security group to the port of a node that is about to join a pool
-// with a limit.
+// PreparesSubstitute reports whether s adds the managed security group to the port of a node that is about to join a pool.
 func PreparesSubstitute(s step.Step) bool {
 	set, ok := s.(SetPortGroups)
 	return ok && set.BeforeJoining

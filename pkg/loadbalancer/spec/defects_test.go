@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -212,7 +213,8 @@ func TestMembers_LeavingNodesDrain(t *testing.T) {
 	tainted := worker("tainted", "10.0.0.40")
 	tainted.Spec.Taints = []v1.Taint{{Key: "node.kubernetes.io/unschedulable"}}
 	nodes = append(nodes, tainted)
-	_, d, _ := resolve(t, input(web(), nodes...), cloud(nodes...))
+	before := lists.Map(nodes, func(n *v1.Node) *v1.Node { return worker(n.Name, n.Status.Addresses[0].Address) })
+	_, d, _ := resolve(t, input(web(), nodes...), withMembers(t, input(web(), before...), len(before)))
 	weights := map[string]string{}
 	for _, m := range d.Balancer.Listeners[0].Pool.Members {
 		weights[m.Name] = at(m.Weight)

@@ -57,6 +57,10 @@ type Facts struct {
 	Search NodeSearch
 	// RefusedMembers has the addresses that Octavia has rejected as members of the Service.
 	RefusedMembers sets.Set[string]
+	// MemberQuotaReached is true if Octavia has recently refused members of the Service because of the project's quota.
+	MemberQuotaReached bool
+	// RejoinDelays holds subset.Node.RejoinDelay by node name.
+	RejoinDelays map[string]time.Duration
 	// Now is the current time.
 	Now time.Time
 }

@@ -17,7 +17,7 @@ func (r *resolver) resolveListeners() {
 	r.followsPods = builder.mayFollowPods()
 	builder.setAdoptedDescription()
 	builder.skipNewNodesIfSelectorInvalid()
-	builder.limitMemberNodes()
+	builder.chooseMemberNodes()
 	all := builder.preservedMetricsListeners()
 	for i := range r.ports {
 		if l := builder.buildListener(r.ports[i]); l != nil {

@@ -10,7 +10,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
-	"underlay/internal/nodestate"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/subset"
@@ -34,38 +33,8 @@ func (s annotationScope) readMemberLimit(conf config.LoadBalancer) int {
 	return min(cmp.Or(s.integer(maxMemberNodes, conf.MaxMemberNodes).value, noMemberLimit), noMemberLimit)
 }
 
-// limitMemberNodes sets r.memberNodes to the nodes that are members, unless all of them are.
-func (builder *listenerBuilder) limitMemberNodes() {
-	if builder.hasLocalPolicy() {
-		builder.addNodesWithPodsFirst()
-		return
-	}
-	limit := builder.memberLimit
-	if pools := builder.poolsInUse(); len(pools) > 0 && builder.annotations.invalid.has(maxMemberNodes) {
-		limit = max(countServingNodes(pools[0]), 1)
-	}
-	if len(builder.nodes) <= limit {
-		return
-	}
-	chosen := builder.newCandidates()
-	request := subset.Request{Service: builder.namespacedName(), Limit: limit, Now: builder.facts.Now, Search: builder.facts.Search.Action}
-	selection := &builder.desired.Selection
-	for _, backends := range builder.backendsByFamily() {
-		result := subset.Choose(request, lists.Map(backends, func(b *backend) *subset.Node {
-			n := chosen[b.name]
-			n.Draining, n.Avoided = b.weight == 0, isAvoided(b) || builder.facts.RefusedMembers.Has(b.address)
-			return n
-		}))
-		selection.Reselected = selection.Reselected || result.Reselected
-		selection.RecheckAfter = max(selection.RecheckAfter, result.RecheckAfter)
-		selection.Limited, request.Search = true, subset.Keep
-	}
-	builder.memberNodes = chosen
-	if builder.facts.Search.Failing && builder.isOnTrial() || builder.facts.Search.Action == subset.Widen && selection.Reselected {
-		builder.addAdvice(TryingOtherNodes, "no member passed its health checks, so more nodes are members for now; "+
-			"if only some nodes can serve the Service, select them with %s", Prefix+nodeSelector)
-	}
-}
+// LimitsNodes reports whether there are more nodes than the Service's limit.
+func (intent Intent) LimitsNodes() bool { return len(intent.nodes) > intent.memberLimit }
 
 // countServingNodes returns the number of nodes that get connections from an existing pool.
 func countServingNodes(pool *tree.Pool) int {
@@ -93,79 +62,64 @@ func (builder *listenerBuilder) addNodesWithPodsFirst() {
 	if !builder.mayHaveBeenLimited() {
 		return
 	}
-	chosen, withPods := builder.newCandidates(), nodesWithPods(Input{Endpoints: builder.facts.LocalEndpoints.Slices})
-	for _, backends := range builder.backendsByFamily() {
-		for _, b := range backends {
-			canServe := withPods[b.name] && b.weight > 0 && !builder.facts.RefusedMembers.Has(b.address)
-			if n := chosen[b.name]; canServe && !n.Member && !n.NotReady {
-				n.Member, builder.memberNodes, builder.desired.Selection.PodsFirst = true, chosen, true
+	current, withPods := builder.newCandidates(), nodesWithPods(Input{Endpoints: builder.facts.LocalEndpoints.Slices})
+	joining := sets.New[string]()
+	for _, b := range slices.Concat(builder.backendsByFamily()...) {
+		canServe := withPods[b.name] && b.role == subset.Serving && !builder.facts.RefusedMembers.Has(b.address)
+		if canServe && current[b.name].Role == subset.NoMember && !b.notReady {
+			joining.Insert(b.name)
+		}
+	}
+	if len(joining) == 0 {
+		return
+	}
+	builder.desired.Selection.PodsFirst = true
+	for _, b := range lists.Pointers(builder.backends) {
+		if current[b.name].Role == subset.NoMember && !joining.Has(b.name) {
+			b.role = subset.NoMember
+		}
+	}
+}
+
+// trimToQuota returns the desired members of a pool without those that the Service can do without, if Octavia's quota of
+// members has been reached. Nodes are then added only up to the limit, and each takes the place of a drained member.
+func (builder *listenerBuilder) trimToQuota(p *portIntent, members []tree.Member) []tree.Member {
+	if p.usesPodMembers || !builder.desired.Selection.ByNodeStatus {
+		return members
+	}
+	current := sets.New(lists.Map(ptr.Deref(builder.existingPool(p), tree.Pool{}).Members, func(m tree.Member) string { return m.Address })...)
+	room, drained := builder.memberLimit*len(builder.memberFamilies(p)), []string(nil)
+	for _, m := range members {
+		switch {
+		case !current.Has(m.Address):
+		case *m.Weight > 0:
+			room--
+		default:
+			drained = append(drained, m.Address)
+		}
+	}
+	omitted := sets.New[string]()
+	for _, m := range members {
+		switch {
+		case current.Has(m.Address):
+		case *m.Weight == 0 || room <= 0:
+			omitted.Insert(m.Address)
+		default:
+			room--
+			if len(drained) > 0 {
+				omitted.Insert(drained[0])
+				drained = drained[1:]
 			}
 		}
 	}
-}
-
-// backendsByFamily returns the backends of each IP family that a pool of nodes uses. The family with the fewest comes
-// first, so that the other can use the same nodes.
-func (r *resolver) backendsByFamily() (all [][]*backend) {
-	families := sets.New[v1.IPFamily]()
-	for _, p := range lists.Pointers(r.ports) {
-		if !p.usesPodMembers {
-			families.Insert(r.memberFamilies(p)...)
-		}
+	if len(omitted) == 0 {
+		return members
 	}
-	for _, family := range sets.List(families) {
-		all = append(all, lists.Filter(lists.Pointers(r.backends), func(b *backend) bool { return b.family == family }))
+	if !builder.facts.MemberQuotaReached {
+		builder.desired.Selection.HasOptionalMembers = true
+		return members
 	}
-	slices.SortStableFunc(all, func(a, b []*backend) int { return len(a) - len(b) })
-	return all
-}
-
-// isAvoided reports whether a node is likely to leave soon or not to forward traffic. A node without a Neutron port may be
-// in another cloud.
-func isAvoided(b *backend) bool {
-	leavesSoon := b.object.Spec.Unschedulable || nodestate.Outdated(b.object)
-	return leavesSoon || !b.initialized || b.port == nil || nodestate.NetworkUnavailable(b.object)
-}
-
-// newCandidates describes the nodes and their current membership, by name.
-//
-// A node is a member if any pool has it, so that all ports get the same nodes. A node that is NotReady must be in all pools,
-// so that an interrupted exchange continues.
-func (builder *listenerBuilder) newCandidates() map[string]*subset.Node {
-	all, byAddress := make(map[string]*subset.Node, len(builder.nodes)), make(map[string]*subset.Node, len(builder.nodes))
-	for _, n := range builder.nodes {
-		all[n.name] = &subset.Node{
-			Name: n.name, Zone: n.object.Labels[v1.LabelTopologyZone], Host: n.object.Labels[nodestate.HostLabel], Created: n.object.CreationTimestamp.Time,
-			NotReady: n.notReady, ReadinessChanged: nodestate.ReadyCondition(n.object).LastTransitionTime.Time, ControlPlane: nodestate.ControlPlane(n.object),
-			HasPod: builder.facts.Search.NodesWithPods.Has(n.name),
-		}
-		for _, address := range n.addresses {
-			byAddress[address] = all[n.name]
-		}
-	}
-	for _, b := range builder.backends { // of several nodes with one address, this is the one in use
-		byAddress[b.address] = all[b.name]
-	}
-	pools, poolsWithNode := 0, map[*subset.Node]int{}
-	for _, pool := range builder.poolsInUse() {
-		nodes := sets.New[*subset.Node]()
-		for _, m := range lists.Pointers(pool.Members) {
-			if n := byAddress[m.Address]; n != nil {
-				nodes.Insert(n)
-				n.OnTrial = n.OnTrial || owner.IsTrialMemberName(m.Name)
-				n.Health = max(n.Health, builder.facts.Search.Health[m.Address])
-			}
-		}
-		pools += min(len(nodes), 1)
-		for n := range nodes {
-			poolsWithNode[n]++
-		}
-	}
-	for n, count := range poolsWithNode {
-		n.Member = !n.NotReady || count == pools
-		n.OnTrial = n.OnTrial && n.Member
-	}
-	return all
+	return slices.DeleteFunc(members, func(m tree.Member) bool { return omitted.Has(m.Address) })
 }
 
 // poolsInUse returns the Service's pools that have members. If there are none, it returns those on the load balancers that
@@ -195,19 +149,6 @@ func (builder *listenerBuilder) ownPools() []*tree.Pool {
 	return pools
 }
 
-// isMemberNode reports whether the limit of the Service lets the node be a member.
-func (r *resolver) isMemberNode(n *node) bool {
-	return r.memberNodes == nil || r.memberNodes[n.name].Member
-}
-
-// memberName returns the name of the node's members.
-func (r *resolver) memberName(n *node) string {
-	if r.memberNodes != nil && r.memberNodes[n.name].OnTrial {
-		return owner.TrialMemberName(n.name)
-	}
-	return n.name
-}
-
 // isOnTrial reports whether the Service has more members than its limit because other nodes are being tried.
 func (builder *listenerBuilder) isOnTrial() bool {
 	return slices.ContainsFunc(builder.existing, func(l *tree.Listener) bool {
@@ -227,10 +168,11 @@ type NodeSearch struct {
 	NodesWithPods sets.Set[string]
 }
 
-// MonitoredPools returns the pools whose health checks decide Facts.Search. There are none if all nodes are members anyway.
-// onTrial is true if the pools have members that the search has added.
+// MonitoredPools returns the pools whose health checks decide Facts.Search. There are none if all nodes get connections
+// anyway. onTrial is true if the pools have members that the search has added.
 func (intent Intent) MonitoredPools(f Facts) (pools []*tree.Pool, onTrial bool) {
-	if len(intent.nodes) <= intent.memberLimit {
+	allUsable := !slices.ContainsFunc(intent.nodes, func(n node) bool { return !n.status.Usable() })
+	if intent.hasLocalPolicy() || allUsable && !intent.LimitsNodes() {
 		return nil, false
 	}
 	builder := intent.newResolver(f).newListenerBuilder()

@@ -10,6 +10,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -22,15 +24,18 @@ type backend struct {
 	subnet string
 	// port is the node's Neutron port that has the address, or nil if it is not visible.
 	port *neutron.Port
-	// weight is 0 while the member is draining, and 1 otherwise.
-	weight int
+	// role says whether the backend is a member, and whether it gets new connections. Until chooseMemberNodes has run, all
+	// backends are members.
+	role subset.Role
+	// onTrial is true if the search for nodes that pass the health checks has added the member.
+	onTrial bool
 }
 
 // resolveBackends sets r.backends to the address, Neutron port and subnet of each node in each of the Service's IP
 // families. It also sets r.preservedMemberSubnets, and warns if there is no backend.
 func (r *resolver) resolveBackends() {
 	for _, family := range r.families {
-		r.backends = append(r.backends, assignBackendWeights(r.buildBackendsForFamily(family))...)
+		r.backends = append(r.backends, drainLeavingBackends(r.buildBackendsForFamily(family))...)
 	}
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
 	awaitsFirstNode := r.facts.Balancer == nil && r.isWaitingForFirstNode()
@@ -49,10 +54,9 @@ func (r *resolver) resolveBackends() {
 	}
 }
 
-// assignBackendWeights gives weight 1 to the backends that should get new connections, and leaves the others at 0. Those
-// are the nodes in the best available state. While no serving node is ready, the draining nodes that are ready get new
-// connections too.
-func assignBackendWeights(backends []backend) []backend {
+// drainLeavingBackends lets the nodes in the best available state serve, and drains the others. While no serving node is
+// ready, the draining nodes that are ready get new connections too. That is the whole rule for externalTrafficPolicy=Local.
+func drainLeavingBackends(backends []backend) []backend {
 	best, bestReady := nodeDown, nodeDown
 	for _, m := range backends {
 		best = min(best, m.state)
@@ -62,15 +66,16 @@ func assignBackendWeights(backends []backend) []backend {
 	}
 	for _, m := range lists.Pointers(backends) {
 		isFallback := bestReady == nodeDraining && m.state == nodeDraining && !m.notReady
+		m.role = subset.Drained
 		if m.state == best || isFallback {
-			m.weight = 1
+			m.role = subset.Serving
 		}
 	}
 	return backends
 }
 
 // buildBackendsForFamily returns a backend for each node that has an address of the IP family. Nodes with the same
-// address yield one backend, preferably for the first node that is neither down nor being removed.
+// address yield one backend, for the first node that isBetterOwnerOfAddress prefers.
 func (r *resolver) buildBackendsForFamily(family v1.IPFamily) []backend {
 	chosen := r.facts.subnet(r.configuredMemberSubnet())
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
@@ -94,11 +99,20 @@ func (r *resolver) buildBackendsForFamily(family v1.IPFamily) []backend {
 		switch at, taken := index[m.address]; {
 		case !taken:
 			all, index[m.address] = append(all, m), len(all)
-		case all[at].drainingOrDown && !m.drainingOrDown, m.state < all[at].state:
+		case isBetterOwnerOfAddress(m.node, all[at].node):
 			all[at] = m
 		}
 	}
 	return all
+}
+
+// isBetterOwnerOfAddress reports whether a is more likely than b to be the node at an address that both have. A new server
+// can get the address of a deleted one whose Node still exists.
+func isBetterOwnerOfAddress(a, b *node) bool {
+	return cmp.Or(
+		cmp.Compare(a.state, b.state), subset.TrueFirst(!a.drainingOrDown, !b.drainingOrDown),
+		cmp.Compare(a.status.Departure, b.status.Departure), cmp.Compare(a.status.Condition, b.status.Condition),
+	) < 0
 }
 
 // adoptedMemberAddresses returns the addresses of the existing members if another controller created the load balancer.
@@ -257,11 +271,16 @@ func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.M
 	members, families := make([]tree.Member, 0, min(len(r.backends), r.memberLimit)), r.memberFamilies(p)
 	for i := range r.backends {
 		m := &r.backends[i]
-		cannotDrain := m.weight == 0 && !r.caps.Has(tree.Weights)
-		if !slices.Contains(families, m.family) || !r.isMemberNode(m.node) || cannotDrain {
+		if !slices.Contains(families, m.family) || m.role == subset.NoMember {
 			continue
 		}
-		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.port.NodePort)}, Name: r.memberName(m.node), Weight: &m.weight, MonitorPort: monitorPort}
+		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.port.NodePort)}, Name: m.name, Weight: new(1), MonitorPort: monitorPort}
+		if m.role == subset.Drained {
+			*member.Weight = 0
+		}
+		if m.onTrial {
+			member.Name = owner.TrialMemberName(m.name)
+		}
 		if kept, ok := r.preservedMemberSubnets[member.Target]; ok {
 			member.SubnetID = kept
 		} else if m.subnet != "" {

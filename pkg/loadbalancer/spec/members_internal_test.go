@@ -6,6 +6,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -41,13 +42,13 @@ func TestNewPod_NotReadyServesOnlyWhileTerminating(t *testing.T) {
 }
 
 // A node remains Ready for a while after its server has stopped.
-func TestAssignBackendWeights_FallbackSkipsStoppedNode(t *testing.T) {
-	backends := assignBackendWeights([]backend{
+func TestDrainLeavingBackends_FallbackSkipsStoppedNode(t *testing.T) {
+	backends := drainLeavingBackends([]backend{
 		{node: &node{state: nodeServing, notReady: true}}, {node: &node{state: nodeDraining}}, {node: &node{state: nodeDown}},
 	})
-	for i, want := range []int{1, 1, 0} {
-		if got := backends[i].weight; got != want {
-			t.Errorf("backend %d: got weight %d, want %d", i, got, want)
+	for i, want := range []subset.Role{subset.Serving, subset.Serving, subset.Drained} {
+		if got := backends[i].role; got != want {
+			t.Errorf("backend %d: got role %d, want %d", i, got, want)
 		}
 	}
 }

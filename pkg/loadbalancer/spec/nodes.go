@@ -16,6 +16,7 @@ import (
 	"underlay/internal/nodestate"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/internal/subset"
 )
 
 // node holds the properties of a Kubernetes node that are needed to make it a pool member.
@@ -31,10 +32,11 @@ type node struct {
 	state          nodeState
 	initialized    bool
 	notReady       bool
+	status         subset.Status
 }
 
-// nodeState says how suitable a node is for new connections of a Service; lower is better. New connections go only to
-// the nodes in the best state that is available. See assignBackendWeights.
+// nodeState says how suitable a node is for new connections of a Service with externalTrafficPolicy=Local; lower is better.
+// See drainLeavingBackends.
 type nodeState int
 
 const (
@@ -151,6 +153,7 @@ func matchesSelector(n *v1.Node, selector map[string]string) bool {
 
 func newNode(n *v1.Node) node {
 	out := node{object: n, name: n.Name, identity: nodeidentity.Of(n), podCIDRs: n.Spec.PodCIDRs, drainingOrDown: Draining(n), initialized: isInitialized(n), notReady: nodestate.NotReady(n)}
+	out.status = NodeStatus(n)
 	for _, kind := range []v1.NodeAddressType{v1.NodeInternalIP, v1.NodeExternalIP} {
 		for _, a := range n.Status.Addresses {
 			if a.Type == kind && familyOfAddress(a.Address) != "" {

@@ -48,9 +48,12 @@ func NodeSubnets(all []*v1.Node, ports []neutron.Port) map[string][]string {
 	return subnetsByAddress
 }
 
-// HasPortsOfNodes reports whether each internal address of the nodes that are not excluded has a port of the node's server.
-// An external address may be a floating IP, which is never a port's fixed IP.
-func HasPortsOfNodes(index *neutron.PortIndex, nodes []*v1.Node) bool {
+// NodeAddress is an address of the node with this name.
+type NodeAddress struct{ Node, Address string }
+
+// AddressesWithoutPort returns the internal addresses of the nodes that are not excluded, and whose server has no port with
+// that address. An external address may be a floating IP, which is never a port's fixed IP.
+func AddressesWithoutPort(index *neutron.PortIndex, nodes []*v1.Node) (missing []NodeAddress) {
 	for _, n := range nodes {
 		if Excluded(n) {
 			continue
@@ -59,9 +62,9 @@ func HasPortsOfNodes(index *neutron.PortIndex, nodes []*v1.Node) bool {
 		ofNode := func(p *neutron.Port) bool { return p.DeviceID != "" && (server == "" || p.DeviceID == server) }
 		for _, a := range n.Status.Addresses {
 			if ip := canonicalIP(a.Address); a.Type == v1.NodeInternalIP && ip != "" && !slices.ContainsFunc(index.WithAddress(ip), ofNode) {
-				return false
+				missing = append(missing, NodeAddress{n.Name, ip})
 			}
 		}
 	}
-	return true
+	return missing
 }

@@ -27,6 +27,7 @@ func (builder *listenerBuilder) buildPool(p *portIntent) *tree.Pool {
 	if !builder.caps.Has(tree.Weights) {
 		pool.Members = slices.DeleteFunc(pool.Members, func(m tree.Member) bool { return *m.Weight == 0 })
 	}
+	pool.Members = builder.trimToQuota(p, pool.Members)
 	builder.followPods(p, pool)
 	builder.reuseAdoptedPool(p, pool)
 	builder.preserveMemberSettings(p, pool.Members, monitorPort)

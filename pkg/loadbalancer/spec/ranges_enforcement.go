@@ -16,6 +16,7 @@ import (
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -244,7 +245,7 @@ func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, ports []port
 	checked := sets.New[*neutron.Filter]()
 	for _, m := range r.backends {
 		switch {
-		case m.family != family || m.weight == 0 || m.port == nil:
+		case m.family != family || m.role != subset.Serving || m.port == nil:
 		case !m.port.PortSecurity:
 			return accessLeak{cause: fmt.Sprintf("port %s of node %s has no port security", m.port.ID, m.name), certain: true}
 		case r.facts.Filters != nil:

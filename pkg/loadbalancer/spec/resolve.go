@@ -12,7 +12,6 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -27,9 +26,6 @@ type resolver struct {
 	vipFamilies []v1.IPFamily
 	// backends lists the node addresses that can be members, sorted by address.
 	backends []backend
-	// memberNodes has the choice of members for each node, by name. It is nil if all nodes are members. resolveListeners
-	// sets it.
-	memberNodes map[string]*subset.Node
 	// followsPods is the result of mayFollowPods. resolveListeners sets it.
 	followsPods bool
 	// preservedMemberSubnets holds the subnet ID of each existing member that keeps its current subnet.

@@ -14,6 +14,7 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -86,9 +87,24 @@ func (r *resolver) hasUnmanagedRule(group *neutron.SecurityGroup) bool {
 	return slices.ContainsFunc(group.Rules, func(rule neutron.GroupRule) bool { return !tree.IsManagedRule(r.cluster, group, &rule) })
 }
 
-// nodeNeutronPorts returns the Neutron ports of the member nodes, and those of the nodes that the Service's limit leaves
-// out. An entry is nil if the port is unknown, and a warning reports such members. If pods are members, all nodes count as
-// members, because a pod can run on any node.
+// needsGroup reports whether the port of a backend must have the managed security group. A node that is not a member needs
+// it in two cases:
+//   - The pool has room for all nodes. The node can then join as soon as it is usable.
+//   - The node has the group, and the provider is not ovn. HAProxy keeps the open connections of a former member for as long
+//     as they last.
+func (r *resolver) needsGroup(b *backend) bool {
+	selection := r.desired.Selection
+	if b.role != subset.NoMember || selection.ByNodeStatus && !selection.Limited {
+		return true
+	}
+	return r.caps.Provider != tree.OVN && b.port != nil && slices.ContainsFunc(lists.Pointers(r.facts.Groups), func(g *neutron.SecurityGroup) bool {
+		return slices.Contains(b.port.SecurityGroupIDs, g.ID)
+	})
+}
+
+// nodeNeutronPorts returns the Neutron ports that need the managed security group, and those of the other nodes. An entry
+// is nil if the port is unknown, and a warning reports such members. If pods are members, all nodes count as members,
+// because a pod can run on any node.
 func (r *resolver) nodeNeutronPorts(families []v1.IPFamily) (members, others []*neutron.Port) {
 	if r.hasPodMembers() {
 		for _, n := range r.allNodes {
@@ -100,10 +116,10 @@ func (r *resolver) nodeNeutronPorts(families []v1.IPFamily) (members, others []*
 		}
 	}
 	var unknown []string
-	for _, m := range r.backends {
+	for _, m := range lists.Pointers(r.backends) {
 		switch {
 		case !slices.Contains(families, m.family):
-		case !r.isMemberNode(m.node):
+		case !r.needsGroup(m):
 			others = append(others, m.port)
 		default:
 			members = append(members, m.port)

@@ -53,7 +53,7 @@ type Desired struct {
 	KnownAddress string
 	// SecurityGroup is nil where security groups are not managed.
 	SecurityGroup *DesiredSecurityGroup
-	// Selection describes how the members were chosen, if not all nodes or pods are members.
+	// Selection describes how the members were chosen.
 	Selection MemberSelection
 
 	// KeepFloatingIP is true if the floating IP stays allocated to the project when the Service is deleted.
@@ -68,12 +68,18 @@ type Desired struct {
 	Serial bool
 }
 
-// MemberSelection describes the choice of members for a Service that does not use all nodes or pods.
+// MemberSelection describes the choice of a Service's members.
 type MemberSelection struct {
-	// Limited is true if there are more nodes than the Service's limit, so that the members depend on which are Ready.
+	// ByNodeStatus is true if the members are nodes that are chosen by their status, and not by where the pods run.
+	ByNodeStatus bool
+	// Limited is true if there are more nodes than the Service's limit.
 	Limited bool
-	// Reselected is true if members are exchanged because of their Ready condition or their health checks.
+	// Reselected is true if members are exchanged because of their node's condition or their health checks.
 	Reselected bool
+	// HasUnreachableMember is true if a node still gets connections although its kubelet has stopped reporting.
+	HasUnreachableMember bool
+	// HasOptionalMembers is true if a pool would do with fewer members, should Octavia's quota refuse these.
+	HasOptionalMembers bool
 	// RecheckAfter is the time after which the choice may change although no node does, or 0.
 	RecheckAfter time.Duration
 	// PodsFirst is true if the nodes without a pod are left to the next plan. They keep the security group if they have it.

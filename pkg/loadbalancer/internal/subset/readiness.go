@@ -7,60 +7,70 @@ import (
 	"underlay/internal/lists"
 )
 
-// When the kubelets cannot reach the API server, their nodes become NotReady one after another, although they still forward
-// traffic. They also recover one after another. The rules in this file keep the members unchanged through both.
+// When the kubelets cannot reach the API server, their nodes become unreachable one after another, although they still
+// forward traffic. They also recover one after another. The rules in this file keep the members unchanged through both, and
+// through the restart of a kubelet or a network plugin.
 
 const (
-	// settlingTime is how long a member must have been NotReady, and its substitute Ready.
-	settlingTime = 30 * time.Second
-	// massFailure is the number of nodes that have just become NotReady from which more are expected to follow. In a large
-	// cluster, kube-controller-manager needs longer than settlingTime to update all nodes.
-	massFailure = 10
+	// SettlingTime is how long a member must have been failing before it is drained.
+	SettlingTime = 30 * time.Second
+	// massChange is the number of nodes with a new condition from which more are expected to follow, unless a quarter of
+	// the nodes is fewer. In a large cluster, kube-controller-manager needs longer than SettlingTime to update all nodes.
+	massChange = 10
 )
 
-// replaceNotReady exchanges members that are NotReady for Ready nodes, and reports whether it did. A member is removed only
-// together with the addition of its substitute, so a pool that is larger than the limit loses none.
-func (c *chooser) replaceNotReady() bool {
-	members := c.members()
-	// A member whose kubelet is down can be the only one that the load balancer reaches.
-	readyMemberPasses := slices.ContainsFunc(members, func(n *Node) bool { return isReady(n) && n.Health > 0 })
-	failed := lists.Filter(members, func(n *Node) bool { return n.NotReady && c.hasSettled(n) && (n.Health == 0 || readyMemberPasses) })
-	if len(failed) == 0 || c.mayBeControlPlaneOutage() {
-		return false
-	}
-	lacking := min(c.Limit-(len(members)-len(failed)), len(failed))
-	added := c.add(lacking, failed, c.hasBeenReady)
-	c.sortByHash(failed)
-	for _, n := range failed[:added] {
-		n.Member, n.OnTrial = false, false
-	}
-	return added > 0
+// mayRecover reports whether the node has a condition that can be brief, or wrong.
+func (n *Node) mayRecover() bool { return n.Condition == NotReady || n.Condition == Unreachable }
+
+// appearsToForward reports whether the node works, or its failure is not certain yet.
+func (c *chooser) appearsToForward(n *Node) bool {
+	return n.Condition == Working || n.mayRecover() && !c.hasSettled(n) || n.Condition == Unreachable && c.controlPlaneOutage
 }
 
-// hasSettled reports whether the node's Ready condition is older than settlingTime. The kubelet's clock can be ahead.
-func (c *chooser) hasSettled(n *Node) bool {
-	return n.ReadinessChanged.IsZero() || c.Now.Sub(n.ReadinessChanged).Abs() >= settlingTime
+func (c *chooser) hasSettled(n *Node) bool { return c.timeUntil(n, SettlingTime) == 0 }
+
+// timeUntil returns the time until the node's condition has lasted for d, or 0. The kubelet's clock can be ahead. If it is
+// ahead by more than d, the condition counts as old.
+func (c *chooser) timeUntil(n *Node, d time.Duration) time.Duration {
+	if age := c.Now.Sub(n.Since); !n.Since.IsZero() && age.Abs() < d {
+		return d - age
+	}
+	return 0
 }
 
-func (c *chooser) hasBeenReady(n *Node) bool { return isReady(n) && c.hasSettled(n) }
-
-// mayBeControlPlaneOutage reports whether the Ready conditions may say nothing about the nodes: many have just become
-// NotReady, or only those of the control plane have stayed Ready.
+// mayBeControlPlaneOutage reports whether the unreachable nodes may have lost only the API server. That is assumed if none
+// of several workers has been reporting for SettlingTime, or if many nodes have just become unreachable or have just
+// recovered. Nodes that join, and cordoned nodes that reboot, do not count among these.
 func (c *chooser) mayBeControlPlaneOutage() bool {
-	workers := lists.Filter(c.nodes, func(n *Node) bool { return !n.ControlPlane })
-	onlyControlPlaneReady := len(workers) > len(c.nodes)/2 && !slices.ContainsFunc(workers, c.hasBeenReady)
-	return onlyControlPlaneReady || len(lists.Filter(c.nodes, func(n *Node) bool { return n.NotReady && !c.hasSettled(n) })) >= massFailure
-}
-
-// timeUntilReadinessSettles returns the time until the next Ready condition settles while a member is NotReady, or 0.
-func (c *chooser) timeUntilReadinessSettles() (next time.Duration) {
-	if !slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.Member && n.NotReady }) {
-		return 0
-	}
+	workers, changing, anyWorkerReports := 0, 0, false
 	for _, n := range c.nodes {
-		if left := n.ReadinessChanged.Add(settlingTime).Sub(c.Now); !c.hasSettled(n) && (next == 0 || left < next) {
-			next = left
+		if !n.ControlPlane && n.Condition != Down {
+			workers++
+			anyWorkerReports = anyWorkerReports || n.Condition != Unreachable && c.hasSettled(n)
+		}
+		failedOrRecovered := n.Condition == Unreachable || n.Condition == Working && n.RejoinDelay > 0
+		if failedOrRecovered && n.Departure == Staying && !c.hasSettled(n) {
+			changing++
 		}
 	}
-	return next
+	return workers > 1 && !anyWorkerReports || changing >= min(max(len(c.nodes)/4, 2), massChange)
+}
+
+// timeUntilNextChange returns the time until the next condition settles while a member is failing, or until the next
+// RejoinDelay ends. It returns 0 if there is no such time.
+func (c *chooser) timeUntilNextChange() time.Duration {
+	anyMemberFails := slices.ContainsFunc(c.nodes, func(n *Node) bool { return isServing(n) && n.mayRecover() })
+	var waits []time.Duration
+	for _, n := range c.nodes {
+		if anyMemberFails {
+			waits = append(waits, c.timeUntil(n, SettlingTime))
+		}
+		if n.RejoinDelay > 0 && n.Usable() && !isServing(n) {
+			waits = append(waits, c.timeUntil(n, n.RejoinDelay))
+		}
+	}
+	if waits = lists.Filter(waits, func(d time.Duration) bool { return d > 0 }); len(waits) == 0 {
+		return 0
+	}
+	return slices.Min(waits)
 }

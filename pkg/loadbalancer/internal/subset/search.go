@@ -25,11 +25,10 @@ const wideningFactor = 4
 // widen adds nodes on trial, and reports whether there were any. The nodes with a pod come first, because they also pass
 // the health checks if traffic between nodes is blocked.
 func (c *chooser) widen() bool {
-	others := lists.Filter(c.nodes, func(n *Node) bool { return !n.Member && isReady(n) })
-	c.sortByHash(others)
+	others := lists.Filter(c.nodes, c.canJoin)
 	slices.SortStableFunc(others, func(a, b *Node) int { return TrueFirst(a.HasPod, b.HasPod) })
 	for _, n := range others[:min(len(others), (wideningFactor-1)*len(c.members()))] {
-		n.Member, n.OnTrial = true, true
+		n.Role, n.OnTrial = Serving, true
 	}
 	return len(others) > 0
 }
@@ -37,14 +36,16 @@ func (c *chooser) widen() bool {
 // narrow removes the least healthy members until the limit is reached, and reports whether it removed any. A pool that had
 // more healthy members than the limit before the trial keeps that number.
 func (c *chooser) narrow() bool {
-	members := c.members()
+	members := lists.Filter(c.members(), func(n *Node) bool { return n.Departure != Removing && n.Condition != Down })
 	size := max(c.Limit, len(lists.Filter(members, func(n *Node) bool { return !n.OnTrial && n.Health > 0 })))
-	c.sortByHash(members)
 	slices.SortStableFunc(members, func(a, b *Node) int {
 		return cmp.Or(cmp.Compare(b.Health, a.Health), TrueFirst(!a.OnTrial, !b.OnTrial))
 	})
 	for i, n := range members {
-		n.Member, n.OnTrial = i < size, false
+		n.OnTrial = false
+		if i >= size {
+			n.Role = NoMember
+		}
 	}
 	return len(members) > size
 }

@@ -1,5 +1,5 @@
-// Package subset chooses the nodes that are members of a Service's pools, if the cluster has more nodes than the Service's
-// limit. It makes no API calls. docs/adr/0013-a-subset-of-the-nodes.md has the reasons for its rules.
+// Package subset chooses the nodes that get the new connections of a Service with externalTrafficPolicy=Cluster. It makes
+// no API calls. docs/adr/0013-a-subset-of-the-nodes.md has the reasons for its rules.
 package subset
 
 import (
@@ -9,104 +9,205 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/lists"
 )
-
-// Node is a node that can be a member.
-type Node struct {
-	// Zone and Host are empty if they are unknown.
-	Name, Zone, Host string
-	Created          time.Time
-	// Member is true if the node is a member. OnTrial is true if the member was added by the action Widen.
-	Member, OnTrial bool
-	// Draining is true if the node gets no new connections. It stays a member, but does not count towards the limit.
-	Draining bool
-	// NotReady is true if the Ready condition is not True. ReadinessChanged is the condition's last transition.
-	NotReady         bool
-	ReadinessChanged time.Time
-	ControlPlane     bool
-	// Avoided is true if the node becomes a member only if no other node is left, for example because it is cordoned.
-	Avoided bool
-	// Health is the number of pools whose health checks the member passes. It is 0 for all nodes if no member fails.
-	Health int
-	// HasPod is true if the node runs a ready pod of the Service. Only Widen uses it.
-	HasPod bool
-}
 
 // Request holds the parameters of a choice.
 type Request struct {
 	// Service is the Service's namespace and name.
 	Service string
 	// Limit is the number of usable members that the Service should have. It is positive.
-	Limit  int
+	Limit int
+	// Sample is the number of nodes at the start of the Service's order that become members even if the pool is full.
+	Sample int
 	Now    time.Time
 	Search Search
 }
 
 // Result describes a choice.
 type Result struct {
-	// Reselected is true if members were exchanged because of their Ready condition or their health checks.
+	// Reselected is true if members were exchanged because of their condition or their health checks.
 	Reselected bool
 	// RecheckAfter is the time after which the choice may change although no node does, or 0.
 	RecheckAfter time.Duration
 }
 
-// Choose sets Member and OnTrial on the nodes that should be members, and clears them on the others. The result does not
-// depend on the order of the nodes.
+// Choose updates Role and OnTrial of the nodes. The result does not depend on the order of the nodes.
 func Choose(r Request, nodes []*Node) (result Result) {
-	if len(nodes) <= r.Limit {
-		for _, n := range nodes {
-			n.Member, n.OnTrial = true, false
-		}
-		return result
-	}
-	c := &chooser{Request: r, nodes: lists.Filter(nodes, func(n *Node) bool { return !n.Draining })}
-	c.isNew = !slices.ContainsFunc(nodes, isMember)
+	c := newChooser(r, nodes)
 	if r.Search == Narrow {
 		result.Reselected = c.narrow()
 	}
+	unusable := c.drainUnusableMembers()
+	c.addSample()
 	c.fill()
-	result.Reselected = c.replaceNotReady() || result.Reselected
+	c.keepMinimum(unusable)
+	c.fillEmptyPool(unusable)
+	c.keepFailingMembers(unusable)
 	if r.Search == Widen {
 		result.Reselected = c.widen() || result.Reselected
 	}
-	result.RecheckAfter = c.timeUntilReadinessSettles()
+	for n := range unusable {
+		result.Reselected = result.Reselected || !isServing(n) && n.mayRecover()
+	}
+	for _, n := range c.nodes {
+		n.OnTrial = n.OnTrial && isServing(n) && len(c.nodes) > c.Limit
+	}
+	result.RecheckAfter = c.timeUntilNextChange()
 	return result
 }
 
 // chooser holds the state of one call of Choose.
 type chooser struct {
 	Request
-	// nodes are the nodes that are not draining.
+	// nodes are in the Service's order.
 	nodes []*Node
-	// isNew is true if the Service had no members.
-	isNew bool
+	// controlPlaneOutage is the result of mayBeControlPlaneOutage.
+	controlPlaneOutage bool
 }
 
-func isMember(n *Node) bool { return n.Member }
-func isReady(n *Node) bool  { return !n.NotReady }
+func newChooser(r Request, nodes []*Node) *chooser {
+	for _, n := range nodes {
+		n.hash = Hash(r.Service, n.Name)
+	}
+	c := &chooser{Request: r, nodes: slices.Clone(nodes)}
+	slices.SortFunc(c.nodes, func(a, b *Node) int { return cmp.Compare(a.hash, b.hash) })
+	c.controlPlaneOutage = c.mayBeControlPlaneOutage()
+	return c
+}
 
-func (c *chooser) members() []*Node { return lists.Filter(c.nodes, isMember) }
+func (c *chooser) members() []*Node { return lists.Filter(c.nodes, isServing) }
 
-// fill gives the free places to Ready nodes. Other nodes get them only if no node is Ready, as in a new cluster.
+// canJoin reports whether the node may start to get connections.
+func (c *chooser) canJoin(n *Node) bool {
+	return !isServing(n) && n.Usable() && c.timeUntil(n, n.RejoinDelay) == 0
+}
+
+// serve gives connections to the first candidates, until the pool has size members.
+func (c *chooser) serve(candidates []*Node, size int) {
+	for _, n := range candidates[:min(max(size-len(c.members()), 0), len(candidates))] {
+		n.Role = Serving
+	}
+}
+
+// drainUnusableMembers drains the members that cannot forward connections or are about to leave, and returns them. A
+// member stays if it passes more health checks than all usable members, because it may be the only one that the load
+// balancer reaches. A disabled member stays too, because a provider that cannot drain would lose that setting.
+func (c *chooser) drainUnusableMembers() sets.Set[*Node] {
+	unusable, bestHealth := sets.New[*Node](), 0
+	for _, n := range c.members() {
+		if n.Departure == Staying && c.appearsToForward(n) {
+			bestHealth = max(bestHealth, n.Health)
+		} else {
+			unusable.Insert(n)
+		}
+	}
+	for n := range unusable {
+		mayStay := n.Departure != Removing && n.Condition != Down
+		if mayStay && (n.Health > bestHealth || n.Disabled) {
+			unusable.Delete(n)
+		} else {
+			n.Role = Drained
+		}
+	}
+	return unusable
+}
+
+// addSample adds the first nodes of the Service's order, and the first node of each zone that has no member. Without them,
+// a full pool would stay on the nodes that happened to exist when it was filled.
+func (c *chooser) addSample() {
+	// A node that has just failed keeps its position, so that no other node is added if it recovers.
+	order := lists.Filter(c.nodes, func(n *Node) bool { return !n.Avoided && n.Departure == Staying && c.appearsToForward(n) })
+	for _, n := range lists.Filter(order[:min(c.Sample, len(order))], c.canJoin) {
+		n.Role = Serving
+	}
+	zones := sets.New(lists.Map(c.members(), func(n *Node) string { return n.Zone })...)
+	for _, n := range order {
+		if !zones.Has(n.Zone) && c.canJoin(n) {
+			n.Role = Serving
+			zones.Insert(n.Zone)
+		}
+	}
+}
+
+// fill restores the drained members that are usable again, and gives the free places to other usable nodes. It removes the
+// drained members that would make the pool larger than its limit and its sample together.
 func (c *chooser) fill() {
-	anyReady := slices.ContainsFunc(c.nodes, isReady)
-	c.add(c.Limit-len(c.members()), nil, func(n *Node) bool { return isReady(n) || !anyReady })
+	returning := lists.Filter(c.nodes, func(n *Node) bool { return n.Role == Drained && c.canJoin(n) })
+	for _, n := range returning {
+		n.Role = NoMember
+	}
+	c.serve(returning, c.Limit+c.Sample)
+
+	candidates := lists.Filter(c.nodes, c.canJoin)
+	slices.SortStableFunc(candidates, func(a, b *Node) int { return TrueFirst(!a.Avoided, !b.Avoided) })
+	c.serve(candidates, c.Limit)
+}
+
+// keepMinimum lets nodes that are cordoned or wait for their RejoinDelay serve, as far as the pool needs them for a quarter
+// of its normal size. justDrained are the members that have served until now, which come first.
+func (c *chooser) keepMinimum(justDrained sets.Set[*Node]) {
+	lacking := (min(c.Limit, len(c.nodes))+3)/4 - len(lists.Filter(c.nodes, carriesTraffic))
+	if lacking <= 0 {
+		return
+	}
+	reserve := lists.Filter(c.nodes, func(n *Node) bool {
+		forwards := n.Condition == Working || justDrained.Has(n) && c.appearsToForward(n)
+		return !isServing(n) && n.Departure != Removing && forwards
+	})
+	slices.SortStableFunc(reserve, func(a, b *Node) int {
+		return cmp.Or(
+			TrueFirst(justDrained.Has(a), justDrained.Has(b)), TrueFirst(!a.Avoided, !b.Avoided),
+			cmp.Compare(a.Departure, b.Departure), cmp.Compare(b.Role, a.Role),
+		)
+	})
+	c.serve(reserve, len(c.members())+lacking)
+}
+
+// fillEmptyPool lets the nodes with the best status serve, if no node would get connections otherwise. justDrained are the
+// members that have served until now, which come first.
+func (c *chooser) fillEmptyPool(justDrained sets.Set[*Node]) {
+	remaining := lists.Filter(c.nodes, func(n *Node) bool { return !isServing(n) })
+	if len(remaining) == 0 || slices.ContainsFunc(c.nodes, carriesTraffic) {
+		return
+	}
+	compare := func(a, b *Node) int {
+		return cmp.Or(cmp.Compare(a.Condition, b.Condition), cmp.Compare(a.Departure, b.Departure))
+	}
+	best := slices.MinFunc(remaining, compare)
+	candidates := lists.Filter(remaining, func(n *Node) bool { return compare(n, best) == 0 })
+	current := lists.Filter(candidates, justDrained.Has)
+	c.serve(current, len(c.nodes))
+	if best.Condition == Unreachable && len(current) > 0 {
+		return // the other candidates failed earlier
+	}
+	disabled := len(c.members()) - len(current)
+	c.serve(slices.DeleteFunc(candidates, isServing), c.Limit+disabled)
+}
+
+// keepFailingMembers undoes the draining of failing members if no other member is known to work, because they may be the
+// only ones that still forward traffic.
+func (c *chooser) keepFailingMembers(justDrained sets.Set[*Node]) {
+	worst := Staying
+	for _, n := range lists.Filter(c.nodes, carriesTraffic) {
+		if n.Condition == Working {
+			return
+		}
+		worst = max(worst, n.Departure)
+	}
+	for n := range justDrained {
+		if n.Condition != Working && n.Condition != Down && n.Departure <= worst {
+			n.Role = Serving
+		}
+	}
 }
 
 // Hash returns a number that orders names in a way that is the same in every process, and differs between Services.
 func Hash(service, name string) uint64 {
 	sum := sha256.Sum256([]byte(service + "\x00" + name))
 	return binary.BigEndian.Uint64(sum[:])
-}
-
-// sortByHash sorts the nodes in the Service's order.
-func (c *chooser) sortByHash(nodes []*Node) {
-	hashes := make(map[*Node]uint64, len(nodes))
-	for _, n := range nodes {
-		hashes[n] = Hash(c.Service, n.Name)
-	}
-	slices.SortFunc(nodes, func(a, b *Node) int { return cmp.Compare(hashes[a], hashes[b]) })
 }
 
 // TrueFirst compares two conditions, so that true sorts before false.
