@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	cloudprovider "k8s.io/cloud-provider"
 	"k8s.io/klog/v2"
 
@@ -27,7 +28,7 @@ func (p *Provider) newBalancers() *loadbalancer.Controller {
 	})
 	options.Events, options.FrameworkWorkers = p.events, p.options.ServiceWorkers
 	if options.Endpoints != nil {
-		options.Pods = p.kubernetes
+		options.Pods, options.ServicesSynced = p.kubernetes, p.servicesSynced
 	}
 	return loadbalancer.New(p.client, p.options.As(serviceController), identityOf(p.kubernetes), p.listNodes, p.listServices, options)
 }
@@ -52,13 +53,25 @@ func identityOf(client kubernetes.Interface) func(context.Context) (string, erro
 	}
 }
 
+// serviceCache is the cache of the framework's Service informer.
+type serviceCache struct {
+	lister    corelisters.ServiceLister
+	hasSynced func() bool
+}
+
+// servicesSynced reports whether listServices returns all Services of the cluster.
+func (p *Provider) servicesSynced() bool {
+	services := p.services.Load()
+	return services != nil && services.hasSynced()
+}
+
 // listServices returns the Services in the informer's cache, none before SetInformers.
 func (p *Provider) listServices() []*v1.Service {
-	lister := p.services.Load()
-	if lister == nil {
+	cached := p.services.Load()
+	if cached == nil {
 		return nil
 	}
-	services, err := (*lister).List(labels.Everything())
+	services, err := cached.lister.List(labels.Everything())
 	if err != nil {
 		klog.Background().Error(err, "Cannot list Services from the informer cache")
 		return nil

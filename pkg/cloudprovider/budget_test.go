@@ -76,6 +76,8 @@ type setup struct {
 	config string
 	// flags default to routesOn.
 	flags RouteFlags
+	// beforeStart, if not nil, prepares the cluster before the controller manager starts.
+	beforeStart func(*manager)
 }
 
 func (s setup) run(t *testing.T, nodes, services int, test func(m *manager)) {
@@ -93,6 +95,9 @@ func (s setup) run(t *testing.T, nodes, services int, test func(m *manager)) {
 		sim.SetLoadBalancerPace(simulator.LoadBalancerPace{Create: 30 * time.Second, Update: 3 * time.Second, Delete: 5 * time.Second})
 		for i := range nodes {
 			m.join(i)
+		}
+		if s.beforeStart != nil {
+			s.beforeStart(m)
 		}
 		stop := m.start()
 		for i := range services {

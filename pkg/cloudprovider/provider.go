@@ -85,7 +85,7 @@ type Provider struct {
 	events     record.EventRecorder
 	decision   routeDecision
 	nodes      atomic.Pointer[corelisters.NodeLister]
-	services   atomic.Pointer[corelisters.ServiceLister]
+	services   atomic.Pointer[serviceCache]
 	instances  *instances.Instances
 	routes     *routes.Controller       // nil: routes are off
 	gate       *routes.Gate             // nil: routes are off
@@ -318,12 +318,12 @@ func (p *Provider) SetInformers(factory informers.SharedInformerFactory) {
 	if p.balancers == nil {
 		return
 	}
-	services := factory.Core().V1().Services().Lister()
-	p.services.Store(&services)
+	services := factory.Core().V1().Services()
+	p.services.Store(&serviceCache{lister: services.Lister(), hasSynced: services.Informer().HasSynced})
 	if _, err := nodes.AddEventHandler(p.balancers.NodeHandler()); err != nil {
 		klog.Background().Error(err, "Cannot watch nodes; load balancers notice their changes at the next periodic check")
 	}
-	if _, err := factory.Core().V1().Services().Informer().AddEventHandler(p.balancers.ServiceHandler()); err != nil {
+	if _, err := services.Informer().AddEventHandler(p.balancers.ServiceHandler()); err != nil {
 		klog.Background().Error(err, "Cannot watch Services; those without a finalizer are cleaned up at the next periodic check")
 	}
 }

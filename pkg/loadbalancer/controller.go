@@ -47,6 +47,9 @@ type Options struct {
 	// Pods is the client that reads pods and sets their load balancer readiness gates. If it is nil, readiness gates are
 	// disabled.
 	Pods kubernetes.Interface
+	// ServicesSynced reports whether the informer has listed the Services. No readiness gate is opened before that. If
+	// it is nil, the Services are known from the start.
+	ServicesSynced func() bool
 	// Certificates is the Barbican API. Services can use certificates from TLS Secrets only if both Certificates and
 	// Secrets are set.
 	Certificates cloudapi.Certificates
@@ -143,6 +146,7 @@ func (c *Controller) Run(ctx context.Context) {
 func (c *Controller) newReadinessGates(api cloudapi.Cloud) *readiness.Gates {
 	return readiness.New(readiness.Options{
 		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,
+		ServicesSynced: c.options.ServicesSynced,
 		Services: func() []*v1.Service {
 			return slices.DeleteFunc(slices.Clone(c.listServices()), func(s *v1.Service) bool { return !assign.Wants(s) || !spec.UsesPodMembers(s) })
 		},

@@ -7,5 +7,8 @@
 //  2. Once the pod is a member of the load balancers of all its Services (evaluateMembers), the condition is set to
 //     True. This is called opening the gate.
 //
+// The gate of a pod that no load balancer needs is opened after a short wait, so pods are watched even if no Service has
+// pods as members. Only the pods with the gate are cached.
+//
 // The condition is never reset, because a cloud failure must not make pods unready for clients inside the cluster.
 package readiness

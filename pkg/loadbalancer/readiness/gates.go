@@ -18,7 +18,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
-	informers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
@@ -50,6 +49,9 @@ const (
 	// health checks (see updateMembership), but only until the pod has been a member for this long. Without the limit,
 	// constant changes would keep the pod unready forever.
 	maxReloadWait = 3 * time.Minute
+	// forbiddenRetryInterval is the time between two attempts to watch pods while that is forbidden and no Service has
+	// pods as members. With the informer's own backoff, a new permission takes effect within five minutes.
+	forbiddenRetryInterval = 4 * time.Minute
 	// checkWorkers bounds how many load balancers are read at the same time.
 	checkWorkers = 8
 	// waitingIndex is the name of the informer index that lists, by namespace, the pods that wait for the gate.
@@ -64,6 +66,8 @@ type Options struct {
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
 	// Services returns the Services whose load balancers have pods as members.
 	Services func() []*v1.Service
+	// ServicesSynced reports whether Services returns all of them yet. If it is nil, Services always does.
+	ServicesSynced func() bool
 	// Members returns the members of a Service's load balancer with their statuses, by pool ID. It returns nil if the
 	// Service has no load balancer.
 	Members func(context.Context, *v1.Service) (map[string][]tree.Member, error)
@@ -81,8 +85,6 @@ type Options struct {
 type Gates struct {
 	options     Options
 	informer    cache.SharedIndexInformer
-	start       func()
-	started     chan struct{}
 	watchFailed atomic.Bool
 	// checkQueue is the queue of Services to check, keyed by "namespace/name". The key "namespace/" is for pods that no
 	// Service selects. The queue is nil until pods are watched.
@@ -109,14 +111,14 @@ type membership struct {
 
 // New returns a Gates controller. It makes no API calls.
 func New(o Options) *Gates {
-	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, memberships: map[types.UID]map[types.UID]membership{}}
-	g.start = sync.OnceFunc(func() { close(g.started) })
-	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waitingIndex: func(object any) ([]string, error) {
+	g := &Gates{options: o, failures: map[string]string{}, memberships: map[types.UID]map[types.UID]membership{}}
+	indexers := cache.Indexers{waitingIndex: func(object any) ([]string, error) {
 		if p, ok := object.(*pod); ok && p.waitsForGate() {
 			return []string{p.Namespace}, nil
 		}
 		return nil, nil
-	}})
+	}}
+	g.informer = cache.NewSharedIndexInformer(newGatedPodSource(o.Kubernetes), &v1.Pod{}, 0, indexers)
 	_, errHandler := g.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(cur any) { g.podChanged(nil, cur) },
 		UpdateFunc: g.podChanged,
@@ -133,7 +135,7 @@ func New(o Options) *Gates {
 		}
 		return object, nil
 	})
-	errWatch := g.informer.SetWatchErrorHandlerWithContext(func(context.Context, *cache.Reflector, error) { g.watchFailed.Store(true) })
+	errWatch := g.informer.SetWatchErrorHandlerWithContext(g.handleWatchError)
 	if err := errors.Join(errHandler, errTransform, errWatch); err != nil {
 		// These calls fail only if the informer is already running.
 		klog.Background().Error(err, "Pods with a readiness gate cannot be watched")
@@ -141,10 +143,21 @@ func New(o Options) *Gates {
 	return g
 }
 
+// handleWatchError is called when pods cannot be listed or watched. The informer retries after it returns. Many clusters
+// do not use the gate and do not grant its permissions, so a refusal delays the retry until a Service has pods as
+// members, or for forbiddenRetryInterval. It logs nothing: rights.DenialLogger reports a refusal once.
+func (g *Gates) handleWatchError(ctx context.Context, _ *cache.Reflector, err error) {
+	g.watchFailed.Store(true)
+	if !apierrors.IsForbidden(err) {
+		return
+	}
+	isNeeded := func(context.Context) (bool, error) { return len(g.options.Services()) > 0, nil }
+	_ = wait.PollUntilContextTimeout(ctx, serviceGracePeriod, forbiddenRetryInterval, true, isNeeded)
+}
+
 // Endpoints returns the EndpointSlices of a Service whose members are pods, with pods marked as ready if they wait only
-// for the readiness gate. The first call starts the pod informer.
+// for the readiness gate.
 func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
-	g.start()
 	all, err := g.options.Endpoints(ctx, service)
 	if err != nil || !anyUnready(all) || !g.waitForCacheSync(ctx) {
 		return all, err
@@ -231,14 +244,14 @@ func (g *Gates) podsWaitingForGate(namespace string) []*pod {
 	return pods
 }
 
-// Run runs the controller until ctx is canceled. It stays idle until Endpoints is first called.
+// Run runs the controller until ctx is canceled. It watches pods even if no Service has pods as members, because a pod
+// that still has the gate would otherwise never become ready.
 func (g *Gates) Run(ctx context.Context) {
 	if g == nil {
 		return
 	}
-	select {
-	case <-g.started:
-	case <-ctx.Done():
+	// Until the Services are known, every pod seems to have no load balancer to wait for, and its gate would be opened.
+	if synced := g.options.ServicesSynced; synced != nil && !cache.WaitForCacheSync(ctx.Done(), synced) {
 		return
 	}
 	g.checkQueue = workqueue.NewTypedDelayingQueue[string]()

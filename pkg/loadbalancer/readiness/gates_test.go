@@ -53,6 +53,7 @@ func inCluster(t *testing.T, test func(c *cluster), services ...*v1.Service) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, client: kubetest.NewAPI(), events: record.NewFakeRecorder(100), services: services, members: map[string][]tree.Member{}}
+		began := time.Now()
 		c.gates = New(Options{
 			Omitted:    func(*v1.Service, string) bool { return false },
 			Config:     config.LoadBalancer{MonitorDelay: 5 * time.Second, MonitorTimeout: 3 * time.Second, MonitorMaxRetriesDown: 3},
@@ -66,6 +67,7 @@ func inCluster(t *testing.T, test func(c *cluster), services ...*v1.Service) {
 					}},
 				}}, nil
 			},
+			ServicesSynced: func() bool { return time.Since(began) > 0 }, // lets a test add reactors first
 			Services: func() []*v1.Service {
 				c.mu.Lock()
 				defer c.mu.Unlock()
@@ -147,9 +149,8 @@ func (c *cluster) wantEvent(parts ...string) {
 func TestGateOfTwoServices(t *testing.T) {
 	member := []tree.Member{{Target: tree.Target{Address: "10.244.0.2", Port: 8080}, Provisioning: tree.Active}}
 	inCluster(t, func(c *cluster) {
-		c.watch()
 		c.addPod()
-		synctest.Wait()
+		time.Sleep(time.Second)
 		if !c.watch() {
 			t.Error("a pod that waits is to be a member")
 		}
@@ -173,14 +174,37 @@ func TestGateOfTwoServices(t *testing.T) {
 // TestGate_ServiceDeleted: the pod does not wait for one that is gone.
 func TestGate_ServiceDeleted(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		c.addPod() // before anybody watches
-		c.watch()
 		c.set(func() { c.failure = errors.New("503") })
+		c.addPod()
 		c.want("the cloud does not answer", 2*time.Minute, "")
 		c.wantEvent("503")
 		c.set(func() { c.services = nil })
 		c.want("the Service is deleted", time.Minute, "NoLoadBalancer")
 	}, web("web"))
+}
+
+func TestGate_OpensWithoutServices(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		time.Sleep(time.Hour)
+		c.addPod()
+		c.want("its Service might still be created", serviceGracePeriod-time.Second, "")
+		c.want("no Service selects it", 2*time.Second, "NoLoadBalancer")
+	})
+}
+
+func TestGate_RetriesSoonerForService(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.client.PrependReactor(forbid("list"))
+		time.Sleep(time.Minute)
+		if got := len(c.client.Actions()); got != 1 {
+			c.t.Errorf("without a Service: got %d requests in a minute, want 1", got)
+		}
+		c.set(func() { c.services = []*v1.Service{web("web")} })
+		time.Sleep(15 * time.Second)
+		if got := len(c.client.Actions()); got < 2 {
+			c.t.Error("with a Service: got no further request")
+		}
+	})
 }
 
 func forbid(verb string) (string, string, kubetesting.ReactionFunc) {
@@ -205,7 +229,6 @@ func TestGateWithoutRights(t *testing.T) {
 		inCluster(t, func(c *cluster) {
 			c.client.PrependReactor(forbid("patch"))
 			c.members["web"] = []tree.Member{{Target: tree.Target{Address: "10.244.0.2", Port: 8080}}}
-			c.watch()
 			c.addPod()
 			c.want("it is a member", time.Minute, "")
 			c.wantEvent("web-a", "Allow it with: kubectl create clusterrole underlay:gated-pods", "underlay:pod-status")

@@ -41,7 +41,7 @@ type pod struct {
 
 func newPod(p *v1.Pod) *pod {
 	cached := &pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID, ResourceVersion: p.ResourceVersion}}
-	if !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool { return g.ConditionType == Gate }) {
+	if !hasGate(p) {
 		return cached
 	}
 	cached.Labels = p.Labels
@@ -59,6 +59,10 @@ func newPod(p *v1.Pod) *pod {
 		return g.ConditionType != Gate && conditionOf(p, g.ConditionType).Status != v1.ConditionTrue
 	})
 	return cached
+}
+
+func hasGate(p *v1.Pod) bool {
+	return slices.Contains(p.Spec.ReadinessGates, v1.PodReadinessGate{ConditionType: Gate})
 }
 
 func conditionOf(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
