@@ -43,6 +43,9 @@ func (r *jobRun) setMembers(ctx context.Context, pool string, s *plan.SetMembers
 // beginMemberChange selects how to update the members of a pool. It returns a nil memberChange on an error, or if it
 // has already completed the update with a single API call.
 func (r *jobRun) beginMemberChange(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
+	if s.AddFirst && r.balancer != nil && r.balancer.Provider == tree.OVN {
+		return r.beginOVNAdditions(ctx, pool, *s)
+	}
 	if r.ovnMembers.isSmallChange(s) || r.ovnMembers.canRemoveFirst(s) {
 		return newOVNMemberChange(memberChangeBase{run: r, pool: pool, step: s}), nil
 	}
@@ -222,7 +225,7 @@ func newSerialMemberChange(change memberChangeBase, current []tree.Member) *seri
 	}
 	c.toRemove = slices.DeleteFunc(slices.Clone(current), matchesAnyMember(c.step.Members))
 	for _, m := range c.step.Members {
-		if c.existingIDs[m.Target] == "" || slices.Contains(c.step.Changed, m.Target) {
+		if _, exists := c.existingIDs[m.Target]; !exists || slices.Contains(c.step.Changed, m.Target) {
 			c.toWrite = append(c.toWrite, m)
 		} else {
 			c.accepted = append(c.accepted, m)

@@ -62,30 +62,37 @@ func (p ovnMembersByPool) obsoleteMemberIDs(s *plan.SetMembers) []string {
 	return lists.Map(removed, func(m tree.Member) string { return m.ID })
 }
 
+// missingMembers returns the members of the step that its pool does not have yet.
+func (p ovnMembersByPool) missingMembers(s *plan.SetMembers) []newMember {
+	missing := slices.DeleteFunc(slices.Clone(s.Members), matchesAnyMember(p[s.Pool.ID]))
+	return lists.Map(missing, func(m tree.Member) newMember { return newMember{Member: m, pool: s.Pool.ID} })
+}
+
 type memberRef struct{ pool, id string }
+
+type newMember struct {
+	tree.Member
+	pool string
+}
 
 // ovnMemberChange updates a pool of an ovn load balancer one member at a time. Connections fail for as long as a
 // deleted node is a member of a pool, so removals come first. Before it adds any member, it removes the obsolete
 // members of its own pool and of the pools in the SetMembers steps that directly follow.
 //
 // If canRemoveFirst is false for a step, its obsolete members are removed after its new ones are added. If many members
-// are left to add after the removals, a batch update adds them.
+// are left to add after the removals, a batch update adds them, unless the pool follows pods (see beginOVNAdditions).
 type ovnMemberChange struct {
 	memberChangeBase
 	removals []memberRef
+	// additions are the new members that are created one by one after the removals, however many there are.
+	additions []newMember
 	// remaining adds and updates members after the removals, and then removes the obsolete members that are left.
 	remaining *serialMemberChange
 }
 
 func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 	c, r := &ovnMemberChange{memberChangeBase: change}, change.run
-	seen := map[string]bool{}
-	for _, next := range r.Steps[len(r.result.Done):] {
-		s, ok := next.(plan.SetMembers)
-		if !ok || seen[s.Pool.ID] {
-			break
-		}
-		seen[s.Pool.ID] = true
+	for _, s := range r.consecutiveMemberSteps() {
 		if !r.ovnMembers.canRemoveFirst(&s) {
 			continue
 		}
@@ -96,8 +103,52 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 	return c
 }
 
+// consecutiveMemberSteps returns the current SetMembers step and those that directly follow, until a pool repeats.
+func (r *jobRun) consecutiveMemberSteps() (steps []plan.SetMembers) {
+	seen := map[string]bool{}
+	for _, next := range r.Steps[len(r.result.Done):] {
+		s, ok := next.(plan.SetMembers)
+		if !ok || seen[s.Pool.ID] {
+			break
+		}
+		seen[s.Pool.ID] = true
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+// beginOVNAdditions starts to update a pool that follows pods. Each new member is created by its own call, because a
+// member that a batch update adds might be unreachable: with distributed floating IPs, the replies of a node that has a
+// floating IP bypass the load balancer, unless the provider centralizes that address. It does so only in member_create,
+// and not in member_batch_update (ovn_octavia_provider/driver.py). A batch update can still remove or repair members
+// afterwards.
+//
+// A port might have no member with a pod until its pool gets the new ones. The pools of the steps that directly follow
+// therefore get their new members too, before this pool loses its obsolete ones.
+func (r *jobRun) beginOVNAdditions(ctx context.Context, pool string, s plan.SetMembers) (memberChange, error) {
+	current, known := r.ovnMembers[pool]
+	if isNew := s.Pool.ID == ""; !known && !isNew { // an earlier step has changed the pool
+		var err error
+		if current, err = r.Cloud.Members(ctx, pool); err != nil {
+			return nil, err
+		}
+	}
+	r.ovnMembers[pool] = current
+	exists := matchesAnyMember(current)
+	s.Pool.ID = pool
+	s.Changed = lists.Filter(s.Changed, func(t tree.Target) bool { return exists(tree.Member{Target: t}) })
+	c := newOVNMemberChange(memberChangeBase{run: r, pool: pool, step: &s})
+	c.additions = r.ovnMembers.missingMembers(&s)
+	for _, next := range r.consecutiveMemberSteps()[1:] {
+		if _, known := r.ovnMembers[next.Pool.ID]; known && next.AddFirst && next.Pool.ID != pool {
+			c.additions = append(c.additions, r.ovnMembers.missingMembers(&next)...)
+		}
+	}
+	return c, nil
+}
+
 func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
-	if len(c.removals) == 0 && c.remaining == nil && !c.run.ovnMembers.isSmallChange(c.step) {
+	if len(c.removals)+len(c.additions) == 0 && c.remaining == nil && !c.run.ovnMembers.isSmallChange(c.step) {
 		return c.continueWithBatch(ctx)
 	}
 	done, err = c.writeNextMember(ctx)
@@ -135,15 +186,48 @@ func (c *ovnMemberChange) writeNextMember(ctx context.Context) (done bool, err e
 			return false, err
 		}
 	}
+	if len(c.additions) > 0 {
+		if c.stopIfPreempted() {
+			return false, nil
+		}
+		return false, c.addNextMember(ctx)
+	}
 	if c.remaining == nil {
 		c.remaining = newSerialMemberChange(c.memberChangeBase, c.run.ovnMembers[c.pool])
 		delete(c.run.ovnMembers, c.pool)
 	}
-	if len(c.remaining.toWrite) > 0 && c.run.isPreempted() {
-		c.run.stopped, c.run.result.Preempted = true, true
+	if len(c.remaining.toWrite) > 0 && c.stopIfPreempted() {
 		return false, nil
 	}
 	return c.remaining.next(ctx)
+}
+
+// stopIfPreempted ends the job if a node is waiting to be removed from the pools, and reports whether it did.
+func (c *ovnMemberChange) stopIfPreempted() bool {
+	if !c.run.isPreempted() {
+		return false
+	}
+	c.run.stopped, c.run.result.Preempted = true, true
+	return true
+}
+
+// addNextMember creates the first of the additions. Members that Octavia rejects are left to the rest of the change,
+// which makes room in the quota or reports them. So is any error in another pool, whose step tries again.
+func (c *ovnMemberChange) addNextMember(ctx context.Context) error {
+	r, m := c.run, c.additions[0]
+	c.additions = c.additions[1:]
+	err := r.recordChange(r.Cloud.CreateMember(ctx, m.pool, m.Member))
+	r.Inventory.Wrote(r.targetBalancerID, m.pool)
+	switch {
+	case err == nil:
+		m.Provisioning = tree.Active // The job waits for Octavia before its next write.
+		r.ovnMembers[m.pool] = append(slices.Clip(r.ovnMembers[m.pool]), m.Member)
+	case errors.Is(err, cloud.ErrQuota), m.pool != c.pool:
+		c.additions = nil
+	case !isContentRejected(err):
+		return err
+	}
+	return nil
 }
 
 func (c *ovnMemberChange) removeMember(ctx context.Context, m memberRef) error {

@@ -105,7 +105,8 @@ type (
 		Pool                    PoolRef
 		Members                 []tree.Member
 		Added, Removed, Changed []tree.Target
-		// AddFirst is true if no member may be removed before the new ones are added.
+		// AddFirst is true if no member may be removed before the new ones are added. With ovn, they are then added one
+		// by one.
 		AddFirst bool
 	}
 	// CreateMonitor creates a pool's health monitor.
