@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/rights"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -152,7 +153,8 @@ func (f *serviceFacts) controllerProblem(reasons ...string) (cause string, fix [
 	case full != "", refusedByQuota(warning):
 		return cmp.Or(warning, full), append(quotaCommands(f.project), f.controllerFix()...)
 	case warning != "":
-		return warning, f.controllerFix()
+		refusal, grant := rights.CutCommands(warning, rights.EndpointSlices)
+		return refusal, append(grant, f.controllerFix()...)
 	case f.preview.Value.Err != nil && f.preview.Err == nil:
 		return "The Service's configuration cannot be applied: " + cloud.Text(f.preview.Value.Err), f.controllerFix()
 	case len(f.configHops) > 0: // the dry run uses the changed cloud.conf, but the controller manager does not

@@ -11,6 +11,7 @@ import (
 
 	"underlay/cli/snapshot"
 	"underlay/internal/lists"
+	"underlay/internal/rights"
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
 	"underlay/pkg/instances"
@@ -81,7 +82,8 @@ var syncFailure = regexp.MustCompile(`^Error syncing load balancer: (failed to \
 // isPartOf reports whether a cause contains every error in the warning's message. It compares the errors one by one,
 // because the two texts may join them differently.
 func (w Warning) isPartOf(cause string) bool {
-	parts := strings.Split(syncFailure.ReplaceAllString(w.Message, ""), "; ")
+	message, _ := rights.CutCommands(w.Message, rights.EndpointSlices) // a hop has these commands as its fix
+	parts := strings.Split(syncFailure.ReplaceAllString(message, ""), "; ")
 	return cause != "" && !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(cause, part) })
 }
 

@@ -70,6 +70,10 @@ func denied(ctx context.Context, reviews authorizationclient.SubjectAccessReview
 // Command returns the commands by which an administrator grants the subject these rights and no
 // others. They do not conflict with existing roles.
 func Command(subject rbacv1.Subject, rights ...Right) string {
+	return strings.Join(grantCommands(subject, rights...), "; ")
+}
+
+func grantCommands(subject rbacv1.Subject, rights ...Right) []string {
 	var commands []string
 	for _, right := range rights {
 		kind, where := "clusterrole", ""
@@ -91,8 +95,11 @@ func Command(subject rbacv1.Subject, rights ...Right) string {
 		}
 		commands = append(commands, create, "kubectl create "+kind+"binding "+text.Quote(bindingName(role, subject))+where+" --"+kind+"="+text.Quote(role)+" "+to)
 	}
-	return strings.Join(commands, "; ")
+	return commands
 }
+
+// commandPrefix separates an error from the commands that Explain adds.
+const commandPrefix = ". Allow it with: "
 
 // refused matches the user in a Forbidden error of the API server
 // (apiserver/pkg/endpoints/handlers/responsewriters/errors.go, Forbidden).
@@ -105,7 +112,21 @@ func Explain(err error, rights ...Right) error {
 	if !refused {
 		return err
 	}
-	return fmt.Errorf("%w. Allow it with: %s", err, Command(subject, rights...))
+	return fmt.Errorf("%w%s%s", err, commandPrefix, Command(subject, rights...))
+}
+
+// CutCommands returns a message without the commands that Explain added for the right, and those commands. It returns
+// any other message unchanged. The commands are built again and not copied, because the message might not be Underlay's.
+func CutCommands(message string, right Right) (rest string, commands []text.Command) {
+	subject, refused := Refused(refusal(message))
+	before, after, found := strings.Cut(message, commandPrefix+Command(subject, right))
+	if !refused || !found {
+		return message, nil
+	}
+	for _, command := range grantCommands(subject, right) {
+		commands = append(commands, text.Command(command))
+	}
+	return before + after, commands
 }
 
 // Refused returns the account in a Forbidden error of the API server: the one that made the

@@ -119,6 +119,19 @@ func TestExplain_HowToGrant(t *testing.T) {
 	}
 }
 
+func TestCutCommands_OnlyThoseOfTheRight(t *testing.T) {
+	const refusal = `User "ccm" cannot list resource "endpointslices"`
+	rest, commands := CutCommands(Explain(errors.New(refusal), EndpointSlices).Error(), EndpointSlices)
+	if rest != refusal || len(commands) != 2 || string(commands[0]+"; "+commands[1]) != Command(User("ccm"), EndpointSlices) {
+		t.Errorf("got %q and %q, want the refusal and its two commands", rest, commands)
+	}
+	for _, message := range []string{"", refusal, refusal + ". Allow it with: kubectl delete namespace shop"} {
+		if rest, commands := CutCommands(message, EndpointSlices); rest != message || commands != nil {
+			t.Errorf("got %q and %q, want %q unchanged", rest, commands, message)
+		}
+	}
+}
+
 // TestMissing_AsksAsSubject: an authorizer sees the name, the groups, the namespace and the object
 // that a call of the subject has.
 func TestLacking_AsksAsSubject(t *testing.T) {
