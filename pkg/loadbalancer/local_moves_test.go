@@ -46,3 +46,26 @@ func TestLocalMembers_AddedOneByOne(t *testing.T) {
 		})
 	}
 }
+
+// The nodes that the pods have left drop their share of the connections, so they must not wait for all additions.
+func TestLocalMembers_ObsoleteOnesLeaveAfterFirstAddition(t *testing.T) {
+	withLocalService(t, func(t *testing.T, w *fixture, _ *process) {
+		var to []int
+		for i := 3; i < 23; i++ {
+			w.join(i)
+			to = append(to, i)
+		}
+		w.placePods("web", readyOn(0), readyOn(1))
+		pass(time.Minute)
+		w.cloud.ResetCalls()
+		w.placePods("web", lists.Map(to, readyOn)...)
+		if took := timeUntil(t, func() bool { return w.poolsThatUse(0)+w.poolsThatUse(1) == 0 }); took > 15*time.Second {
+			t.Errorf("the obsolete members stayed for %s", took)
+		}
+		pass(2 * time.Minute)
+		w.wantMemberNodes("after the move", "web", to...)
+		if got := w.cloud.Count("POST /v2/lbaas/pools/*/members"); got != 2*len(to) {
+			t.Errorf("%d members were added one by one, want all %d", got, 2*len(to))
+		}
+	})
+}

@@ -116,10 +116,26 @@ func (builder *listenerBuilder) followPods(p *portIntent, pool *tree.Pool) {
 			builder.warn(UnwatchedTraffic, "the Service's pods run only on nodes that are down or cannot be members, so traffic may be lost; "+
 				"check the label %s and the annotation %s", v1.LabelNodeExcludeBalancers, Prefix+nodeSelector)
 		}
-		chosen = append(chosen, chooseLocalMembers(candidates, current, nodes)...)
+		ofFamily := lists.Filter(current, func(m tree.Member) bool { return familyOfAddress(m.Address) == family })
+		chosen = append(chosen, builder.withoutLaterAdditions(chooseLocalMembers(candidates, current, nodes), ofFamily)...)
 	}
 	slices.SortFunc(chosen, func(a, b tree.Member) int { return a.Compare(b.Target) })
 	pool.Members = append(pool.Members[:0], chosen...)
+}
+
+// withoutLaterAdditions leaves all new members but one to the next plan, if there are more than two and the pool has obsolete
+// members. Those drop their share of the connections, and ovn takes seconds for each addition.
+func (builder *listenerBuilder) withoutLaterAdditions(chosen, current []tree.Member) []tree.Member {
+	target := func(m tree.Member) tree.Target { return m.Target }
+	existing := sets.New(lists.Map(current, target)...)
+	added := lists.Filter(chosen, func(m tree.Member) bool {
+		return !existing.Has(m.Target) && !builder.facts.RefusedMembers.Has(m.Address)
+	})
+	hasObsolete := !sets.New(lists.Map(chosen, target)...).IsSuperset(existing)
+	if len(added) <= 2 || !hasObsolete || builder.facts.Balancer.Provisioning == tree.Failed {
+		return chosen
+	}
+	return lists.Filter(chosen, func(m tree.Member) bool { return existing.Has(m.Target) || m.Target == added[0].Target })
 }
 
 // chooseLocalMembers returns the first of these selections from candidates that is not empty:
