@@ -173,7 +173,7 @@ func TestPod_StatusHasReason(t *testing.T) {
 		"readiness probe fails": func(p *v1.Pod) {
 			stuck(p, "").Status.ContainerStatuses[0].State = v1.ContainerState{Running: &v1.ContainerStateRunning{}}
 		},
-		"all Services use NodePorts": func(p *v1.Pod) {
+		"may watch pods": func(p *v1.Pod) {
 			p.Spec.ReadinessGates = []v1.PodReadinessGate{{ConditionType: readiness.Gate}}
 			p.Status.Conditions = []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionFalse, Reason: "ReadinessGatesNotReady"}}
 		},

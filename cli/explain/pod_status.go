@@ -63,7 +63,7 @@ func podProblemOf(p *v1.Pod) podProblem {
 		return podProblem{evidence: "fails its probe", cause: "The container " + probed.Name + " is running, but its startup or readiness probe fails.", fix: describe}
 	case gate == readiness.Gate:
 		return podProblem{evidence: "is waiting for its readiness gate", fix: describe, cause: "The readiness gate " + string(gate) + " is not satisfied. It becomes true when the pod is a member " +
-			"of a load balancer. That never happens if all Services use NodePorts. In that case, remove the gate from the pod template."}
+			"of its load balancers, or after ten seconds if it has none. That requires pod routes, and a controller manager that may watch pods and patch their status."}
 	case gate != "":
 		return podProblem{evidence: "is waiting for its readiness gate", cause: "The readiness gate " + string(gate) + " is not satisfied.", fix: describe}
 	case p.Status.Phase == v1.PodPending:

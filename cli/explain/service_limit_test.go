@@ -78,3 +78,25 @@ func TestMemberLimit_NotReadyNodeIsNotMissing(t *testing.T) {
 		}
 	})
 }
+
+func TestMembers_UnusableNodeIsNoFault(t *testing.T) {
+	for name, change := range map[string]func(*v1.Node){
+		"cordoned": func(n *v1.Node) { n.Spec.Unschedulable = true },
+		"NotReady": func(n *v1.Node) {
+			n.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionFalse}}
+		},
+	} {
+		for _, conf := range []string{"lb-provider=amphora", "lb-provider=ovn", "max-member-nodes=2"} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newCluster(t, 3)
+				w.configure(conf)
+				s := w.service()
+				w.changeNode(change)
+				w.serve(s)
+				if hop, _ := w.membersLine(); hop.State != explain.OK {
+					t.Errorf("%s, with %s: got %+v, want no fault", name, conf, hop)
+				}
+			})
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"underlay/cli/leftovers"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/assign"
@@ -169,15 +170,7 @@ func (c *change) poolLosses(s plan.UpdatePool) []string {
 	)
 }
 
-// isUnusable reports whether the node gets no connections of the Service because of its status.
-func (c *change) isUnusable(node *v1.Node) bool {
-	if c.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
-		return spec.Down(node)
-	}
-	return !spec.NodeStatus(node).Usable()
-}
-
-// memberLosses ignores members of nodes that are gone or unusable, and nodes that stay members at another address or port.
+// memberLosses ignores members of nodes that are gone, down or NotReady, and nodes that stay members at another address or port.
 func (c *change) memberLosses(s plan.SetMembers) []string {
 	if len(s.Members) == 0 {
 		return when(len(s.Removed) > 0, "lose all members of a pool")
@@ -187,7 +180,7 @@ func (c *change) memberLosses(s plan.SetMembers) []string {
 		addresses := ipsOf(node.Status.Addresses)
 		removed := slices.ContainsFunc(s.Removed, func(t tree.Target) bool { return slices.Contains(addresses, t.Address) })
 		stays := slices.ContainsFunc(s.Members, func(m tree.Member) bool { return slices.Contains(addresses, m.Address) })
-		if removed && !stays && !c.isUnusable(node) {
+		if works := !spec.Down(node) && !nodestate.NotReady(node); works && removed && !stays {
 			lost = append(lost, node.Name)
 		}
 	}

@@ -53,12 +53,15 @@ func TestServiceStops(t *testing.T) {
 	}
 	shutOff := nodeAt("shut-off", "10.0.0.2")
 	shutOff.Spec.Taints = []v1.Taint{{Key: "node.cloudprovider.kubernetes.io/shutdown"}}
+	notReady := nodeAt("not-ready", "10.0.0.3")
+	notReady.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionUnknown}}
 	rule := neutron.RuleMatch{PortMin: 30080, PortMax: 30080, RemotePrefix: "10.0.0.0/24"}
 	for want, steps := range map[string][]step.Step{
 		"": {
 			plan.UpdateLoadBalancer{Tags: []string{"tag"}}, plan.CreateListener{}, plan.DeletePool{ID: "unused"}, removeMember("10.0.0.9"), removeMember("10.0.0.2"),
 			listener(tree.ListenerSettings{AllowedCIDRs: []string{"10.0.0.0/8"}, TimeoutClientData: new(200)}), pool(tree.PoolSettings{}),
 			plan.DeleteRule{Rule: rule}, plan.CreateRules{Rules: []neutron.RuleMatch{{PortMin: 30080, PortMax: 30080}}},
+			removeMember("10.0.0.3"),
 		},
 		"a new load balancer":     {plan.CreateLoadBalancer{}},
 		"lose its load balancer":  {plan.DeleteLoadBalancer{}},
@@ -78,7 +81,7 @@ func TestServiceStops(t *testing.T) {
 		"health monitor":          {plan.DeleteMonitor{}},
 		"opens port 30080":        {plan.DeleteRule{Rule: rule}},
 	} {
-		preview, nodes := loadbalancer.Preview{Steps: steps}, []*v1.Node{nodeAt("node", "10.0.0.1"), shutOff}
+		preview, nodes := loadbalancer.Preview{Steps: steps}, []*v1.Node{nodeAt("node", "10.0.0.1"), shutOff, notReady}
 		expect(t, serviceStops(served, preview, actual, nodes), want)
 		expect(t, serviceStops(pending, preview, actual, nodes), "")
 	}
