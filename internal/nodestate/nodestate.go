@@ -4,6 +4,7 @@ package nodestate
 
 import (
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	cloudproviderapi "k8s.io/cloud-provider/api"
@@ -40,6 +41,12 @@ func NotReady(node *v1.Node) bool { return ReadyCondition(node).Status != "" && 
 
 // Unreachable reports whether the kubelet has stopped reporting: the Node's Ready condition is Unknown.
 func Unreachable(node *v1.Node) bool { return ReadyCondition(node).Status == v1.ConditionUnknown }
+
+// ShuttingDown reports whether the kubelet has announced a graceful shutdown of the Node. Only the message of the Ready
+// condition shows that (pkg/kubelet/nodeshutdown, ShutdownStatus).
+func ShuttingDown(node *v1.Node) bool {
+	return NotReady(node) && strings.Contains(ReadyCondition(node).Message, "node is shutting down")
+}
 
 // ShutDown reports whether the Node has the taint that says that its server is stopped.
 func ShutDown(node *v1.Node) bool { return hasTaint(node, cloudproviderapi.TaintNodeShutdown) }

@@ -146,6 +146,9 @@ func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	if nodestate.NotReady(old) != nodestate.NotReady(current) && c.anyNodeBeingRemoved() {
 		return true
 	}
+	if old.Labels[v1.LabelTopologyZone] != current.Labels[v1.LabelTopologyZone] {
+		return true
+	}
 	sameServer := old.Spec.ProviderID == current.Spec.ProviderID && slices.Equal(old.Status.Addresses, current.Status.Addresses)
 	return !sameServer || c.nodeSelectionChanged(old, current)
 }

@@ -27,6 +27,8 @@ import (
 type nodeSearchTimer struct {
 	since   time.Time
 	members sets.Set[string]
+	// health is the last reading of spec.NodeSearch.Health. It stands in while no new one is available.
+	health map[string]int
 	// added has the members whose health checks are not conclusive yet.
 	added sets.Set[string]
 	// withoutPods is true if the Service has no healthy member, but no ready endpoint either.
@@ -58,10 +60,12 @@ func (c *Controller) decideNodeSearch(ctx context.Context, timer *nodeSearchTime
 	switch {
 	case len(pools) == 0 && onTrial: // the health monitor was removed
 		return spec.NodeSearch{Action: subset.Narrow}, 0
-	case !hasFailingMember && !onTrial:
+	case len(pools) == 0, !hasFailingMember && !onTrial && b.Provisioning == tree.Active:
 		*timer = nodeSearchTimer{}
 		return search, 0
-	case b.Provisioning != tree.Active:
+	}
+	search.Health = timer.health
+	if b.Provisioning != tree.Active {
 		return search, 0
 	}
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
@@ -84,7 +88,8 @@ func (c *Controller) decideNodeSearch(ctx context.Context, timer *nodeSearchTime
 	if wait = detection + heartbeatPeriod - timer.elapsed(pools, noneHealthy && !search.Failing); wait <= 0 {
 		timer.added = nil
 	}
-	maps.DeleteFunc(search.Health, func(address string, _ int) bool { return timer.added.Has(address) })
+	maps.DeleteFunc(search.Health, func(address string, passed int) bool { return passed > 0 && timer.added.Has(address) })
+	timer.health = search.Health
 	switch {
 	case !search.Failing && !onTrial:
 	case wait > 0:
@@ -109,6 +114,8 @@ func evaluateHealthChecks(pools []*tree.Pool, statuses map[string][]tree.Member,
 	for _, m := range lists.Pointers(members) {
 		if m.Operating == tree.Online {
 			health[m.Address]++
+		} else if _, known := health[m.Address]; !known && m.Operating == tree.Unhealthy {
+			health[m.Address] = 0
 		}
 	}
 	return health, summarizeHealth(members) == allFail

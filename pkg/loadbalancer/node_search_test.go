@@ -158,3 +158,32 @@ func TestNodeSearch_UnreadableEndpointSlices(t *testing.T) {
 		})
 	}
 }
+
+// A member that kept its name from the trial would make the pool shrink to its limit whenever a node joins it.
+func TestNodeSearch_RenamesMembersThatStay(t *testing.T) {
+	forEachProvider(t, func(t *testing.T, provider string) {
+		inBubble(t, func(t *testing.T) {
+			w := newFixture(t, 3, configured(provider, limitOfThree, "create-monitor=true"))
+			if provider == "lb-provider=ovn" {
+				w.service("web", nil)
+			} else {
+				w.upstreamService("web", true)
+			}
+			defer w.start().end()
+			pass(2 * time.Minute)
+			for i := 3; i < 12; i++ {
+				w.join(i)
+			}
+			pass(2 * time.Minute)
+			first := w.nodesInPool(w.inUse("web").Pools[0])
+			w.placePods("web", readyOn(0))
+			w.setAnswers(false, 0, first...)
+			pass(10 * time.Minute)
+			for _, m := range w.inUse("web").Pools[0].Members {
+				if owner.IsTrialMemberName(m.Name) {
+					t.Errorf("got a member named %s", m.Name)
+				}
+			}
+		})
+	})
+}

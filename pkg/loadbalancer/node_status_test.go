@@ -11,6 +11,7 @@ import (
 	cloudproviderapi "k8s.io/cloud-provider/api"
 
 	"underlay/internal/testing/kubetest"
+	simulator "underlay/sandbox/openstack"
 )
 
 func (f *fixture) setCordon(cordoned bool, nodes ...int) {
@@ -229,11 +230,10 @@ func TestNodeStatus_SwapOfNodeGroups(t *testing.T) {
 
 func TestNodeStatus_ZoneAddedLater(t *testing.T) {
 	life(t, 30, nil, nil, func(t *testing.T, w *fixture, _ *process) {
-		node := w.node(30)
-		node.Labels = map[string]string{v1.LabelTopologyZone: "b"}
-		kubetest.Create(t, w.kube.CoreV1().Nodes(), node)
+		other := w.otherNodes(w.wantMemberCount("a new Service", 25))[0]
+		w.changeNode(other, func(n *v1.Node) { n.Labels = map[string]string{v1.LabelTopologyZone: "b"} })
 		pass(5 * time.Second)
-		if members := w.wantMemberCount("a zone is added", 26); !slices.Contains(members, 30) {
+		if members := w.wantMemberCount("a zone is added", 26); !slices.Contains(members, other) {
 			t.Errorf("got the members %v, want the node of the new zone among them", members)
 		}
 	})
@@ -257,5 +257,72 @@ func TestNodeStatus_NewPortGetsGroupFirst(t *testing.T) {
 		w.join(3)
 		pass(10 * time.Second)
 		w.wantServingNodes("both have joined", 0, 1, 2, 3)
+	})
+}
+
+func TestNodeStatus_NewGroupFailsItsChecks(t *testing.T) {
+	forEachProvider(t, func(t *testing.T, provider string) {
+		life(t, 3, []string{provider, "create-monitor=true"}, nil, func(t *testing.T, w *fixture, p *process) {
+			w.placePods("web", readyOn(0))
+			for i := 3; i < 6; i++ {
+				w.join(i)
+				w.setAnswers(false, 0, i)
+			}
+			pass(10 * time.Second)
+			w.setCordon(true, 0, 1, 2)
+			pass(5 * time.Minute)
+			w.wantServingNodes("the new group fails its checks", 0, 1, 2, 3, 4, 5)
+			w.cloud.ResetCalls()
+			w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers/*/status*", Status: http.StatusServiceUnavailable})
+			pass(5 * time.Minute)
+			w.wantWrites("the statuses cannot be read", 0)
+			w.cloud.ClearFaults()
+			w.setAnswers(true, 0, 3, 4, 5)
+			pass(3 * time.Minute)
+			if w.wantServingNodes("it passes them", 3, 4, 5); p.heard("LoadBalancerRepaired") {
+				t.Error("the changes were reported as a repair")
+			}
+		})
+	})
+}
+
+func TestNodeStatus_GracefulShutdownDoesNotBlockFailover(t *testing.T) {
+	life(t, 3, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		w.changeNode(0, func(n *v1.Node) {
+			withCondition(v1.NodeReady, v1.ConditionFalse)(n)
+			n.Status.Conditions[0].Message = "node is shutting down"
+		})
+		pass(5 * time.Second)
+		id := w.stopAmphora()
+		pass(3 * time.Minute)
+		if status := w.cloud.LoadBalancer(id).ProvisioningStatus; status != "ACTIVE" {
+			t.Errorf("three minutes after the amphora stopped, it is %s, after %q", status, w.writes())
+		}
+	})
+}
+
+func TestNodeStatus_CordonReplacesNoFailedBalancer(t *testing.T) {
+	forEachProvider(t, func(t *testing.T, provider string) {
+		life(t, 5, []string{provider, limitOfThree}, nil, func(t *testing.T, w *fixture, _ *process) {
+			id, members := w.inUse("web").ID, w.wantMemberCount("a new Service", 3)
+			w.cloud.SetLoadBalancerStatus(id, "ERROR")
+			pass(2 * time.Minute)
+			w.setCordon(true, members[0])
+			w.changeNode(w.otherNodes(members)[0], func(n *v1.Node) { n.Labels = map[string]string{v1.LabelTopologyZone: "b"} })
+			if pass(10 * time.Minute); w.inUse("web").ID != id {
+				t.Error("a load balancer that still serves was replaced")
+			}
+		})
+	})
+}
+
+func TestNodeStatus_InvalidLimitKeepsSize(t *testing.T) {
+	life(t, 12, []string{"lb-provider=ovn"}, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.change("web", annotate("max-member-nodes", "all"))
+		for _, cordoned := range []bool{true, false} {
+			w.setCordon(cordoned, w.otherNodes(nil)...)
+			pass(3 * time.Minute)
+		}
+		w.wantMemberCount("after a cordon of all nodes", 12)
 	})
 }

@@ -142,7 +142,7 @@ func TestOnlyAffectStoppedNodes(t *testing.T) {
 		"running node is removed": {plan.SetMembers{Removed: running}, false},
 		"listener is updated":     {plan.UpdateListener{}, false},
 	} {
-		if got := stepsOnlyAffectStoppedNodes([]step.Step{removal, tt.next}, &kube, true); got != tt.want {
+		if got := stepsOnlyAffectStoppedNodes([]step.Step{removal, tt.next}, &kube, tree.MemberSelection{Limited: true}); got != tt.want {
 			t.Errorf("%s: got %t, want %t", name, got, tt.want)
 		}
 	}

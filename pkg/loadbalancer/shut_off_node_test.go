@@ -20,10 +20,6 @@ func TestShutOffNode_Drained(t *testing.T) {
 		change func(*fixture)
 		want   []int
 	}{
-		{"a node is cordoned", func(w *fixture) {
-			w.changeNode(2, func(n *v1.Node) { n.Spec.Unschedulable = true })
-			w.setTaints(2, v1.TaintNodeUnschedulable)
-		}, []int{0, 1, 2}},
 		{"a node is unreachable", func(w *fixture) { w.setTaints(0, v1.TaintNodeUnreachable) }, []int{0, 1, 2}},
 		{"its server is shut off", func(w *fixture) { w.setTaints(0, v1.TaintNodeUnreachable, shutOff) }, []int{1, 2}},
 		{"all others are being removed", func(w *fixture) { w.setTaints(1, removing); w.setTaints(2, removing) }, []int{1, 2}},

@@ -55,7 +55,7 @@ func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, obser
 		*w = amphoraWait{}
 		return false
 	}
-	if !stepsOnlyAffectStoppedNodes(steps, &observed.kube, observed.desired.Selection.Limited) {
+	if !stepsOnlyAffectStoppedNodes(steps, &observed.kube, observed.desired.Selection) {
 		c.prepareAmphoraWait(ctx, w, observed)
 		return false
 	}
@@ -97,19 +97,19 @@ func (c *Controller) prepareAmphoraWait(ctx context.Context, w *amphoraWait, obs
 }
 
 // stepsOnlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing
-// else on the load balancer. If limited is true, they may also add substitutes for such members, as long as the pool
+// else on the load balancer. If the pools are limited, they may also add substitutes for such members, as long as the pool
 // has another member that can serve in the meantime.
-func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, limited bool) bool {
+func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, selection tree.MemberSelection) bool {
 	if !hasStep[plan.SetMembers](steps) {
 		return false
 	}
-	stopped := addressesOnStoppedNodes(kube)
+	stopped := addressesOnStoppedNodes(kube, selection)
 	onRunningNode := func(t tree.Target) bool { return !stopped[t.Address] }
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		if set, ok := s.(plan.SetMembers); ok {
 			affected := slices.Concat(set.Changed, set.Removed)
 			serving := lists.Filter(set.Members, func(m tree.Member) bool { return onRunningNode(m.Target) && ptr.Deref(m.Weight, 1) > 0 })
-			addsOnlySubstitutes := limited && len(affected) > 0 && len(serving) > len(set.Added)
+			addsOnlySubstitutes := selection.Limited && len(affected) > 0 && len(serving) > len(set.Added)
 			return len(set.Added) > 0 && !addsOnlySubstitutes || slices.ContainsFunc(affected, onRunningNode)
 		}
 		return !step.Is[plan.SetPortGroups](s)
@@ -117,9 +117,11 @@ func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, limited boo
 }
 
 // addressesOnStoppedNodes returns the addresses of the nodes that are down or unreachable, and of the Service's pods on
-// them.
-func addressesOnStoppedNodes(kube *kubeState) map[string]bool {
-	nodes := lists.Filter(kube.Nodes, func(n *v1.Node) bool { return spec.Down(n) || nodestate.Unreachable(n) })
+// them. If the nodes are chosen by their status, it includes those that are shutting down.
+func addressesOnStoppedNodes(kube *kubeState, selection tree.MemberSelection) map[string]bool {
+	nodes := lists.Filter(kube.Nodes, func(n *v1.Node) bool {
+		return spec.Down(n) || nodestate.Unreachable(n) || nodestate.ShuttingDown(n) && selection.ByNodeStatus
+	})
 	names := sets.New(lists.Map(nodes, (*v1.Node).GetName)...)
 	addresses := spec.NodeAddresses(nodes)
 	for _, slice := range kube.Endpoints {

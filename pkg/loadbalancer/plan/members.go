@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -83,5 +84,7 @@ func subnetDiffers(want, existing *tree.Member, vipSubnetID string) bool {
 func memberDiffers(want, existing *tree.Member) bool {
 	otherWeight := bothSetAndDiffer(want.Weight, existing.Weight) || want.DrainedFrom != existing.DrainedFrom
 	otherSetting := otherWeight || bothSetAndDiffer(want.MonitorPort, existing.MonitorPort)
-	return otherSetting || !strings.Contains(existing.Name, want.Name) || existing.Provisioning == tree.Failed
+	endsTrial := owner.IsTrialMemberName(existing.Name) && !owner.IsTrialMemberName(want.Name)
+	otherName := endsTrial || !strings.Contains(existing.Name, want.Name)
+	return otherSetting || otherName || existing.Provisioning == tree.Failed
 }

@@ -90,7 +90,7 @@ type Intent struct {
 	prometheus prometheusIntent
 	// poolKeys maps the generated pool name of each Service port to that port.
 	poolKeys map[string]tree.Key
-	// memberLimit is the number of usable nodes from which the pools take no more, or noMemberLimit.
+	// memberLimit is the number of usable nodes at which the pools are full, or noMemberLimit.
 	// configuredMemberLimit is the limit that applies with externalTrafficPolicy=Cluster.
 	memberLimit, configuredMemberLimit int
 	// nodes are the nodes that can be members. allNodes also has the nodes that the node selector does not match, and

@@ -66,14 +66,17 @@ func hasFamily(family v1.IPFamily) func([]*backend) bool {
 	return func(backends []*backend) bool { return len(backends) > 0 && backends[0].family == family }
 }
 
-// newSubsetRequest returns the parameters of the choice. While the limit is invalid, the pools keep their size.
+// newSubsetRequest returns the parameters of the choice. The pools change as little as possible in two cases:
+//   - The limit is invalid. They keep their size then.
+//   - The load balancer is in ERROR. It may still serve, and would have to be replaced for any change.
 func (builder *listenerBuilder) newSubsetRequest() subset.Request {
-	limit := min(builder.memberLimit, max(len(builder.nodes), 1))
 	request := subset.Request{
-		Service: builder.namespacedName(), Limit: limit, Sample: limit / 2, Now: builder.facts.Now, Search: builder.facts.Search.Action,
+		Service: builder.namespacedName(), Limit: min(builder.memberLimit, max(len(builder.nodes), 1)),
+		Now: builder.facts.Now, Search: builder.facts.Search.Action,
+		Minimal: builder.facts.Balancer != nil && builder.facts.Balancer.Provisioning == tree.Failed,
 	}
 	if pools := builder.poolsInUse(); len(pools) > 0 && builder.annotations.invalid.has(maxMemberNodes) {
-		request.Limit, request.Sample = max(countServingNodes(pools[0]), 1), 0
+		request.Limit, request.Minimal = max(countServingNodes(pools[0]), 1), true
 	}
 	return request
 }
@@ -124,7 +127,9 @@ func (builder *listenerBuilder) newCandidates() map[string]*subset.Node {
 			n.Disabled = disabledElsewhere && (m.Disabled || drainedByOperator)
 			n.Role = max(n.Role, role)
 			n.OnTrial = n.OnTrial || owner.IsTrialMemberName(m.Name)
-			n.Health = max(n.Health, builder.facts.Search.Health[m.Address])
+			passed, checked := builder.facts.Search.Health[m.Address]
+			n.Health = max(n.Health, passed)
+			n.FailsChecks = (n.FailsChecks || checked) && n.Health == 0
 		}
 	}
 	return all

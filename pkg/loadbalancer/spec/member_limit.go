@@ -19,7 +19,7 @@ import (
 // noMemberLimit is the limit of a Service whose pools take all nodes.
 const noMemberLimit = math.MaxInt32
 
-// MemberLimit returns the number of usable nodes from which the Service's pools take no more. It is larger than any cluster
+// MemberLimit returns the number of usable nodes at which the Service's pools are full. It is larger than any cluster
 // if the Service has no such limit.
 func MemberLimit(service *v1.Service, conf config.LoadBalancer) int {
 	if service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
@@ -162,7 +162,7 @@ type NodeSearch struct {
 	Action subset.Search
 	// Failing is true if no member passes a health check, although the Service has ready endpoints.
 	Failing bool
-	// Health holds subset.Node.Health by member address.
+	// Health holds subset.Node.Health by member address. It omits the members whose checks have no result yet.
 	Health map[string]int
 	// NodesWithPods has the names of the nodes with a ready pod of the Service.
 	NodesWithPods sets.Set[string]

@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -51,7 +52,9 @@ func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []
 			m.MonitorPort = monitorPort
 		}
 		if builder.adopted {
-			m.Name = cmp.Or(actual.Name, m.Name)
+			if !owner.IsTrialMemberName(actual.Name) {
+				m.Name = cmp.Or(actual.Name, m.Name)
+			}
 			setWeight(m, 1)
 		}
 		if tuned {

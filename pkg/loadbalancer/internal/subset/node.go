@@ -21,6 +21,8 @@ type Node struct {
 	RejoinDelay time.Duration
 	// Health is the number of pools whose health checks the member passes. It is 0 for all nodes if no member fails.
 	Health int
+	// FailsChecks is true if the member has failed its health checks, and passes none.
+	FailsChecks bool
 	// HasPod is true if the node runs a ready pod of the Service. Only Widen uses it.
 	HasPod bool
 
@@ -79,6 +81,8 @@ const (
 )
 
 func isServing(n *Node) bool { return n.Role == Serving }
+
+func isWorkingMember(n *Node) bool { return carriesTraffic(n) && n.Condition == Working }
 
 // carriesTraffic reports whether the node gets new connections.
 func carriesTraffic(n *Node) bool { return n.Role == Serving && !n.Disabled }

@@ -14,6 +14,8 @@ import (
 const (
 	// SettlingTime is how long a member must have been failing before it is drained.
 	SettlingTime = 30 * time.Second
+	// recoveryTime is how long the other kubelets may need to report again after the first one has.
+	recoveryTime = 2 * time.Minute
 	// massChange is the number of nodes with a new condition from which more are expected to follow, unless a quarter of
 	// the nodes is fewer. In a large cluster, kube-controller-manager needs longer than SettlingTime to update all nodes.
 	massChange = 10
@@ -38,22 +40,26 @@ func (c *chooser) timeUntil(n *Node, d time.Duration) time.Duration {
 	return 0
 }
 
-// mayBeControlPlaneOutage reports whether the unreachable nodes may have lost only the API server. That is assumed if none
-// of several workers has been reporting for SettlingTime, or if many nodes have just become unreachable or have just
-// recovered. Nodes that join, and cordoned nodes that reboot, do not count among these.
+// mayBeControlPlaneOutage reports whether the unreachable nodes may have lost only the API server. That is assumed if no
+// worker has been reporting for a while, or if many nodes have just become unreachable or have just recovered. Nodes that
+// join, and cordoned nodes that reboot, do not count among these.
 func (c *chooser) mayBeControlPlaneOutage() bool {
-	workers, changing, anyWorkerReports := 0, 0, false
-	for _, n := range c.nodes {
-		if !n.ControlPlane && n.Condition != Down {
-			workers++
-			anyWorkerReports = anyWorkerReports || n.Condition != Unreachable && c.hasSettled(n)
-		}
-		failedOrRecovered := n.Condition == Unreachable || n.Condition == Working && n.RejoinDelay > 0
-		if failedOrRecovered && n.Departure == Staying && !c.hasSettled(n) {
-			changing++
-		}
+	running := lists.Filter(c.nodes, func(n *Node) bool { return n.Condition != Down })
+	witnesses := lists.Filter(running, func(n *Node) bool { return !n.ControlPlane })
+	if len(witnesses) < 2 { // the failure of a single worker says nothing about the control plane
+		witnesses = running
 	}
-	return workers > 1 && !anyWorkerReports || changing >= min(max(len(c.nodes)/4, 2), massChange)
+	changing := lists.Filter(running, func(n *Node) bool {
+		failedOrRecovered := n.Condition == Unreachable || n.Condition == Working && n.RejoinDelay > 0
+		return failedOrRecovered && n.Departure == Staying && !c.hasSettled(n)
+	})
+	noneReports := len(witnesses) > 1 && !slices.ContainsFunc(witnesses, c.hasBeenReporting)
+	return noneReports || len(changing) >= min(max(len(c.nodes)/4, 2), massChange)
+}
+
+func (c *chooser) hasBeenReporting(n *Node) bool {
+	isRecovering := n.RejoinDelay > 0 && c.timeUntil(n, recoveryTime) > 0
+	return n.Condition != Unreachable && c.hasSettled(n) && !isRecovering
 }
 
 // timeUntilNextChange returns the time until the next condition settles while a member is failing, or until the next

@@ -41,11 +41,16 @@ func (c *chooser) narrow() bool {
 	slices.SortStableFunc(members, func(a, b *Node) int {
 		return cmp.Or(cmp.Compare(b.Health, a.Health), TrueFirst(!a.OnTrial, !b.OnTrial))
 	})
-	for i, n := range members {
-		n.OnTrial = false
-		if i >= size {
-			n.Role = NoMember
-		}
+	for _, n := range members[min(size, len(members)):] {
+		n.Role = NoMember
 	}
+	c.endTrial()
 	return len(members) > size
+}
+
+// endTrial makes the members on trial regular ones.
+func (c *chooser) endTrial() {
+	for _, n := range c.nodes {
+		n.OnTrial = false
+	}
 }

@@ -20,15 +20,17 @@ type Request struct {
 	Service string
 	// Limit is the number of usable members that the Service should have. It is positive.
 	Limit int
-	// Sample is the number of nodes at the start of the Service's order that become members even if the pool is full.
-	Sample int
-	Now    time.Time
-	Search Search
+	// Minimal restricts the choice to the changes that failures and deletions require: a cordon drains no member, and a
+	// full pool takes no sample.
+	Minimal bool
+	Now     time.Time
+	Search  Search
 }
 
 // Result describes a choice.
 type Result struct {
-	// Reselected is true if members were exchanged because of their condition or their health checks.
+	// Reselected is true if members were exchanged because of their status or their health checks, and not only because
+	// their nodes are down.
 	Reselected bool
 	// RecheckAfter is the time after which the choice may change although no node does, or 0.
 	RecheckAfter time.Duration
@@ -40,20 +42,24 @@ func Choose(r Request, nodes []*Node) (result Result) {
 	if r.Search == Narrow {
 		result.Reselected = c.narrow()
 	}
+	if len(c.members()) <= c.Limit {
+		c.endTrial()
+	}
 	unusable := c.drainUnusableMembers()
-	c.addSample()
+	if !c.Minimal {
+		c.addSample()
+	}
 	c.fill()
-	c.keepMinimum(unusable)
-	c.fillEmptyPool(unusable)
-	c.keepFailingMembers(unusable)
+	if allDisabled := len(c.members()) > 0 && !slices.ContainsFunc(c.nodes, carriesTraffic); !allDisabled || len(unusable) > 0 {
+		result.Reselected = c.useReserve(unusable) || result.Reselected
+		c.fillEmptyPool(unusable)
+		c.keepFailingMembers(unusable)
+	}
 	if r.Search == Widen {
 		result.Reselected = c.widen() || result.Reselected
 	}
 	for n := range unusable {
-		result.Reselected = result.Reselected || !isServing(n) && n.mayRecover()
-	}
-	for _, n := range c.nodes {
-		n.OnTrial = n.OnTrial && isServing(n) && len(c.nodes) > c.Limit
+		result.Reselected = result.Reselected || !isServing(n) && n.Condition != Down
 	}
 	result.RecheckAfter = c.timeUntilNextChange()
 	return result
@@ -98,7 +104,8 @@ func (c *chooser) serve(candidates []*Node, size int) {
 func (c *chooser) drainUnusableMembers() sets.Set[*Node] {
 	unusable, bestHealth := sets.New[*Node](), 0
 	for _, n := range c.members() {
-		if n.Departure == Staying && c.appearsToForward(n) {
+		stays := n.Departure == Staying || n.Departure == Cordoned && c.Minimal
+		if stays && c.appearsToForward(n) {
 			bestHealth = max(bestHealth, n.Health)
 		} else {
 			unusable.Insert(n)
@@ -109,18 +116,18 @@ func (c *chooser) drainUnusableMembers() sets.Set[*Node] {
 		if mayStay && (n.Health > bestHealth || n.Disabled) {
 			unusable.Delete(n)
 		} else {
-			n.Role = Drained
+			n.Role, n.OnTrial = Drained, false
 		}
 	}
 	return unusable
 }
 
-// addSample adds the first nodes of the Service's order, and the first node of each zone that has no member. Without them,
-// a full pool would stay on the nodes that happened to exist when it was filled.
+// addSample adds the first nodes of the Service's order, up to half the limit, and the first node of each zone that has no
+// member. Without them, a full pool would stay on the nodes that happened to exist when it was filled.
 func (c *chooser) addSample() {
 	// A node that has just failed keeps its position, so that no other node is added if it recovers.
 	order := lists.Filter(c.nodes, func(n *Node) bool { return !n.Avoided && n.Departure == Staying && c.appearsToForward(n) })
-	for _, n := range lists.Filter(order[:min(c.Sample, len(order))], c.canJoin) {
+	for _, n := range lists.Filter(order[:min(c.Limit/2, len(order))], c.canJoin) {
 		n.Role = Serving
 	}
 	zones := sets.New(lists.Map(c.members(), func(n *Node) string { return n.Zone })...)
@@ -133,75 +140,17 @@ func (c *chooser) addSample() {
 }
 
 // fill restores the drained members that are usable again, and gives the free places to other usable nodes. It removes the
-// drained members that would make the pool larger than its limit and its sample together.
+// drained members that would make the pool larger than one and a half times its limit.
 func (c *chooser) fill() {
 	returning := lists.Filter(c.nodes, func(n *Node) bool { return n.Role == Drained && c.canJoin(n) })
 	for _, n := range returning {
 		n.Role = NoMember
 	}
-	c.serve(returning, c.Limit+c.Sample)
+	c.serve(returning, c.Limit+c.Limit/2)
 
 	candidates := lists.Filter(c.nodes, c.canJoin)
 	slices.SortStableFunc(candidates, func(a, b *Node) int { return TrueFirst(!a.Avoided, !b.Avoided) })
 	c.serve(candidates, c.Limit)
-}
-
-// keepMinimum lets nodes that are cordoned or wait for their RejoinDelay serve, as far as the pool needs them for a quarter
-// of its normal size. justDrained are the members that have served until now, which come first.
-func (c *chooser) keepMinimum(justDrained sets.Set[*Node]) {
-	lacking := (min(c.Limit, len(c.nodes))+3)/4 - len(lists.Filter(c.nodes, carriesTraffic))
-	if lacking <= 0 {
-		return
-	}
-	reserve := lists.Filter(c.nodes, func(n *Node) bool {
-		forwards := n.Condition == Working || justDrained.Has(n) && c.appearsToForward(n)
-		return !isServing(n) && n.Departure != Removing && forwards
-	})
-	slices.SortStableFunc(reserve, func(a, b *Node) int {
-		return cmp.Or(
-			TrueFirst(justDrained.Has(a), justDrained.Has(b)), TrueFirst(!a.Avoided, !b.Avoided),
-			cmp.Compare(a.Departure, b.Departure), cmp.Compare(b.Role, a.Role),
-		)
-	})
-	c.serve(reserve, len(c.members())+lacking)
-}
-
-// fillEmptyPool lets the nodes with the best status serve, if no node would get connections otherwise. justDrained are the
-// members that have served until now, which come first.
-func (c *chooser) fillEmptyPool(justDrained sets.Set[*Node]) {
-	remaining := lists.Filter(c.nodes, func(n *Node) bool { return !isServing(n) })
-	if len(remaining) == 0 || slices.ContainsFunc(c.nodes, carriesTraffic) {
-		return
-	}
-	compare := func(a, b *Node) int {
-		return cmp.Or(cmp.Compare(a.Condition, b.Condition), cmp.Compare(a.Departure, b.Departure))
-	}
-	best := slices.MinFunc(remaining, compare)
-	candidates := lists.Filter(remaining, func(n *Node) bool { return compare(n, best) == 0 })
-	current := lists.Filter(candidates, justDrained.Has)
-	c.serve(current, len(c.nodes))
-	if best.Condition == Unreachable && len(current) > 0 {
-		return // the other candidates failed earlier
-	}
-	disabled := len(c.members()) - len(current)
-	c.serve(slices.DeleteFunc(candidates, isServing), c.Limit+disabled)
-}
-
-// keepFailingMembers undoes the draining of failing members if no other member is known to work, because they may be the
-// only ones that still forward traffic.
-func (c *chooser) keepFailingMembers(justDrained sets.Set[*Node]) {
-	worst := Staying
-	for _, n := range lists.Filter(c.nodes, carriesTraffic) {
-		if n.Condition == Working {
-			return
-		}
-		worst = max(worst, n.Departure)
-	}
-	for n := range justDrained {
-		if n.Condition != Working && n.Condition != Down && n.Departure <= worst {
-			n.Role = Serving
-		}
-	}
 }
 
 // Hash returns a number that orders names in a way that is the same in every process, and differs between Services.

@@ -18,7 +18,7 @@ type service struct {
 // newService returns a Service without members, on nodes that are spread evenly over the zones.
 func newService(name string, nodes, zones, limit int) *service {
 	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
-	s := &service{Request: Request{Service: name, Limit: limit, Sample: limit / 2, Now: now}}
+	s := &service{Request: Request{Service: name, Limit: limit, Now: now}}
 	for i := range nodes {
 		s.join(i, fmt.Sprint("zone-", i%zones))
 	}
@@ -171,6 +171,12 @@ func TestChoose_DisabledMember(t *testing.T) {
 	s.wantChange(t, "the only enabled member is cordoned", 0, 0)
 	s.nodes[0].Departure, s.nodes[1].Departure = Cordoned, Staying
 	s.wantChange(t, "the disabled member is cordoned", 0, 0)
+
+	s = served(30)
+	for _, n := range s.members() {
+		n.Disabled = true
+	}
+	s.wantChange(t, "all members are disabled", 0, 0)
 }
 
 func TestChoose_PoolIsNeverEmpty(t *testing.T) {
@@ -196,15 +202,12 @@ func TestChoose_PoolIsNeverEmpty(t *testing.T) {
 }
 
 func TestChoose_LastMemberStaysWhileUnreachable(t *testing.T) {
-	s := served(3)
-	for _, n := range s.nodes {
-		n.ControlPlane = true
-	}
+	s := served(2)
 	s.nodes[0].Condition = Unreachable
 	s.choose()
-	s.nodes[1].Condition, s.nodes[2].Condition = Unreachable, Unreachable
-	s.wantChange(t, "the other nodes become unreachable too", 0, 0)
-	s.setCondition(NotReady, s.join(3, "zone-0"))
+	s.nodes[1].Condition = Unreachable
+	s.wantChange(t, "the other node becomes unreachable too", 0, 0)
+	s.join(2, "zone-0").Condition = NotReady
 	s.wantChange(t, "a node is starting", 1, 0)
 	s.wantChange(t, "it is a member", 0, 0)
 }
@@ -213,13 +216,14 @@ func TestChoose_ControlPlaneOutageChangesNothing(t *testing.T) {
 	for name, tc := range map[string]struct {
 		nodes, controlPlane, limit int
 		// between is the time between the changes of two nodes.
-		between  time.Duration
-		cordoned bool
+		between                   time.Duration
+		cordoned, allControlPlane bool
 	}{
 		"three nodes":                     {nodes: 3, limit: 25, between: 10 * time.Second},
 		"a few nodes, slowly":             {nodes: 12, limit: 2, between: 8 * time.Second},
 		"the update takes a minute":       {nodes: 300, limit: 25, between: 200 * time.Millisecond},
 		"the control plane remains Ready": {nodes: 60, controlPlane: 3, limit: 25, between: 2 * time.Second},
+		"there are no workers":            {nodes: 3, limit: 25, between: 4 * time.Second, allControlPlane: true},
 		"it has most of the nodes":        {nodes: 5, controlPlane: 3, limit: 25, between: 5 * time.Second},
 		"the workers are cordoned":        {nodes: 13, controlPlane: 1, limit: 25, between: time.Second, cordoned: true},
 	} {
@@ -234,6 +238,7 @@ func TestChoose_ControlPlaneOutageChangesNothing(t *testing.T) {
 		workers := lists.Filter(slices.Concat(s.members(), s.others()), func(n *Node) bool { return !n.ControlPlane })
 		for _, condition := range []Condition{Unreachable, Working} {
 			for _, n := range workers {
+				n.ControlPlane = tc.allControlPlane
 				s.setCondition(condition, n)
 				n.RejoinDelay = SettlingTime
 				s.pass(tc.between)
@@ -244,6 +249,49 @@ func TestChoose_ControlPlaneOutageChangesNothing(t *testing.T) {
 			slices.Reverse(workers)
 		}
 	}
+}
+
+func TestChoose_SlowRecoveryFromOutage(t *testing.T) {
+	s := served(6)
+	s.setCondition(Unreachable, s.nodes...)
+	s.pass(time.Hour)
+	s.setCondition(Working, s.nodes[0])
+	s.nodes[0].RejoinDelay = SettlingTime
+	s.pass(time.Minute)
+	s.wantChange(t, "one node has been back for a minute", 0, 0)
+	s.pass(time.Minute)
+	s.wantMembers(t, "for two minutes", s.nodes[0])
+}
+
+func TestChoose_LeavingNodesStepIn(t *testing.T) {
+	for _, departure := range []Departure{Cordoned, Removing} {
+		s := served(2)
+		s.nodes[1].Departure = departure
+		s.choose()
+		s.setCondition(Unreachable, s.nodes[0])
+		s.wantChange(t, "the only member has just failed", 1, 0)
+	}
+
+	s := served(6)
+	cordon(s.nodes[:3]...)
+	s.choose()
+	for _, n := range s.nodes[3:] {
+		n.FailsChecks = true
+	}
+	s.wantChange(t, "the usable nodes fail their checks", 3, 0)
+	s.wantChange(t, "the cordoned ones have no result yet", 0, 0)
+	s.nodes[3].FailsChecks, s.nodes[3].Health = false, 1
+	s.wantChange(t, "a usable node passes", 0, 3)
+}
+
+func TestChoose_Minimal(t *testing.T) {
+	s := served(30)
+	s.Minimal = true
+	cordon(s.members()[0])
+	s.join(30, "edge")
+	s.wantChange(t, "a cordon and a new zone", 0, 0)
+	s.members()[1].Condition = Down
+	s.wantChange(t, "a member stops", 1, 1)
 }
 
 func TestChoose_FailuresThatAreNoOutage(t *testing.T) {
@@ -436,6 +484,6 @@ func TestChoose_SearchKeepsHealthyMembersOfLargerPool(t *testing.T) {
 	for i, n := range s.nodes {
 		n.Role, n.OnTrial, n.Health = Serving, i >= 150, 1
 	}
-	s.Search, s.Sample = Narrow, 0
+	s.Search, s.Minimal = Narrow, true
 	s.wantChange(t, "150 members and 50 on trial", 0, 50)
 }
