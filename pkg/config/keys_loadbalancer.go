@@ -117,7 +117,7 @@ var serviceKeys = []Key{
 		Meaning: "A node must have all of these labels to become a member.",
 		field:   at(func(l *LoadBalancer) any { return &l.NodeSelector })},
 	{Name: "max-member-nodes", Kind: Int, Default: "25", UsedBy: Controller,
-		Meaning: "With `externalTrafficPolicy: Cluster`, a pool takes new nodes only while it has fewer usable ones than this. 0 makes all nodes members.",
+		Meaning: "With `externalTrafficPolicy: Cluster`, the number of usable nodes at which a pool is full. A full pool takes only a sample of further nodes. 0 makes all usable nodes members.",
 		field:   at(func(l *LoadBalancer) any { return &l.MaxMemberNodes })},
 	{Name: "max-shared-lb", Kind: Int, Default: "2", Min: 1, UsedBy: Controller, Needs: "Octavia 2.5",
 		Meaning: "How many Services may share one load balancer.",

@@ -84,8 +84,8 @@ var (
 	nodeSelector = poolGroup.declare(Annotation{Name: "node-selector", Kind: Labels, Default: "`node-selector`", Upstream: true,
 		Meaning: "Use only nodes that have all these labels, written as `name=value` or `name`. An empty value selects all nodes."})
 	maxMemberNodes = poolGroup.declare(Annotation{Name: "max-member-nodes", Kind: Int, Default: "`max-member-nodes`",
-		Meaning: "With `externalTrafficPolicy: Cluster`, the pools take new nodes only while they have fewer usable ones than this. 0 makes all nodes members. " +
-			"A lower value removes no member: the pools shrink as their nodes leave."})
+		Meaning: "With `externalTrafficPolicy: Cluster`, the number of usable nodes at which the pools are full. A full pool takes only a sample of further nodes. " +
+			"0 makes all usable nodes members. A lower value removes no member: the pools shrink as their nodes leave."})
 )
 
 var (
