@@ -326,3 +326,44 @@ func TestNodeStatus_InvalidLimitKeepsSize(t *testing.T) {
 		w.wantMemberCount("after a cordon of all nodes", 12)
 	})
 }
+
+func TestNodeStatus_SwapWaitsForSecurityGroup(t *testing.T) {
+	const updatePort = "PUT /v2.0/ports/*"
+	for name, trouble := range map[string]func(*fixture){
+		"Neutron is slow": func(w *fixture) {
+			w.cloud.SetLatency(simulator.LatencyProfile{Calls: map[string]time.Duration{updatePort: 12 * time.Second}})
+		},
+		"it is unavailable": func(w *fixture) {
+			w.cloud.AddFault(simulator.Fault{Match: updatePort, Status: http.StatusServiceUnavailable})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forEachProvider(t, func(t *testing.T, provider string) {
+				life(t, 8, []string{provider, "max-member-nodes=2", "manage-security-groups=true"}, nil, func(t *testing.T, w *fixture, p *process) {
+					old := w.wantMemberCount("a new Service", 2)
+					trouble(w)
+					w.setCordon(true, old...)
+					for second := range 300 {
+						if pass(time.Second); second == 120 {
+							w.cloud.ClearFaults()
+						}
+						for _, i := range w.nodesInPool(w.inUse("web").Pools[0]) {
+							if !slices.Contains(w.nodesWithGroup(), i) {
+								t.Fatalf("after %d seconds, %s is a member without the security group", second, nodeName(i))
+							}
+						}
+					}
+					if members := w.wantMemberCount("after the cordon", 2); slices.Contains(members, old[0]) {
+						t.Errorf("got the members %v, want others than %v", members, old)
+					}
+					for _, i := range old {
+						w.cloud.DeleteServer(w.servers[nodeName(i)].ID)
+					}
+					if pass(3 * time.Minute); p.heard("NodesShutOut") {
+						t.Error("got a warning about the deleted servers of drained nodes")
+					}
+				})
+			})
+		})
+	}
+}

@@ -41,29 +41,38 @@ func ExtendGroupToAllNodes(desired *tree.Desired, actual tree.Actual, all []*neu
 type waitingNodes struct {
 	actual    *tree.Actual
 	addresses sets.Set[string]
+	// removalCanWait is SetPortGroups.RemovalCanWait.
+	removalCanWait bool
 }
 
 // recordSkipped records that s does not run now.
-func (w waitingNodes) recordSkipped(s step.Step) {
+func (w *waitingNodes) recordSkipped(s step.Step) {
 	set, ok := s.(SetPortGroups)
 	if !ok || !set.BeforeJoining {
 		return
 	}
+	w.removalCanWait = set.RemovalCanWait
 	if port := lists.First(w.actual.Ports, func(p neutron.Port) bool { return p.ID == set.PortID }); port != nil {
 		w.addresses.Insert(lists.Map(port.FixedIPs, func(ip neutron.FixedIP) string { return ip.Address })...)
 	}
 }
 
 // leaveOutOf returns s without the addition of the waiting nodes, or nil if s changes nothing else. If fewer than half of the
-// members would serve then, it returns s unchanged, because the nodes' own groups may admit the load balancer.
-func (w waitingNodes) leaveOutOf(s step.Step) step.Step {
+// members would serve then, it returns nil while the old members work. Otherwise it returns s unchanged, because the nodes'
+// own groups may admit the load balancer.
+func (w *waitingNodes) leaveOutOf(s step.Step) step.Step {
+	if ports, ok := s.(SetPortGroups); ok && ports.Add == nil && w.removalCanWait {
+		return nil // the port's node may still be a member
+	}
 	set, ok := s.(SetMembers)
 	if !ok || len(w.addresses) == 0 {
 		return s
 	}
 	waiting := sets.New(lists.Filter(set.Added, func(t tree.Target) bool { return w.addresses.Has(t.Address) })...)
-	serving := lists.Filter(set.Members, func(m tree.Member) bool { return ptr.Deref(m.Weight, 1) > 0 })
-	if 2*len(waiting) > len(serving) {
+	if !servesWithout(&set, len(waiting)) {
+		if w.removalCanWait {
+			return nil
+		}
 		return s
 	}
 	set.Members = slices.DeleteFunc(slices.Clone(set.Members), func(m tree.Member) bool { return waiting.Has(m.Target) })
@@ -74,11 +83,22 @@ func (w waitingNodes) leaveOutOf(s step.Step) step.Step {
 	return set
 }
 
-// DelaysRemoval reports whether the steps remove or drain members only after they have prepared the ports of substitutes.
+// servesWithout reports whether at least half of the step's serving members remain without this many of them.
+func servesWithout(set *SetMembers, waiting int) bool {
+	return 2*waiting <= len(lists.Filter(set.Members, func(m tree.Member) bool { return ptr.Deref(m.Weight, 1) > 0 }))
+}
+
+// DelaysRemoval reports whether the steps remove or drain members only after they have prepared the ports of substitutes,
+// although the removal should not wait for that. It should wait if the members still work, and too few others would remain.
 func DelaysRemoval(steps []step.Step) bool {
-	return slices.ContainsFunc(steps, PreparesSubstitute) && slices.ContainsFunc(steps, func(s step.Step) bool {
+	ports := lists.Filter(steps, PreparesSubstitute)
+	if len(ports) == 0 {
+		return false
+	}
+	first, _ := ports[0].(SetPortGroups)
+	return slices.ContainsFunc(steps, func(s step.Step) bool {
 		set, ok := s.(SetMembers)
-		return ok && len(set.Removed)+len(set.Changed) > 0
+		return ok && len(set.Removed)+len(set.Changed) > 0 && (!first.RemovalCanWait || servesWithout(&set, len(ports)))
 	})
 }
 

@@ -130,7 +130,8 @@ func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	for _, p := range lists.Pointers(pl.actual.Ports) {
 		if groups.mustBeAddedTo(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
-				Add: &ref, Remove: groups.groupsToRemoveFrom(p), BeforeJoining: pl.desired.Selection.ByNodeStatus && ref.ID != ""})
+				Add: &ref, Remove: groups.groupsToRemoveFrom(p), BeforeJoining: pl.desired.Selection.ByNodeStatus && ref.ID != "",
+				RemovalCanWait: pl.desired.Selection.RemovalCanWait})
 		}
 	}
 	return steps

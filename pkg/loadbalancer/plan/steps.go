@@ -182,6 +182,8 @@ type (
 		Remove   []string
 		// BeforeJoining is true if the port's node should become a member only after this step.
 		BeforeJoining bool
+		// RemovalCanWait is true if the members that such nodes replace still forward traffic.
+		RemovalCanWait bool
 	}
 	// DeleteSecurityGroup deletes a security group that no port uses any more.
 	DeleteSecurityGroup struct{ ID, Name string }

@@ -56,10 +56,28 @@ func (builder *listenerBuilder) chooseMemberNodes() {
 			b.role = subset.NoMember
 		}
 	}
+	selection.RemovalCanWait = builder.onlyWorkingNodesLeave()
 	if builder.facts.Search.Failing && builder.isOnTrial() || builder.facts.Search.Action == subset.Widen && selection.Reselected {
 		builder.addAdvice(TryingOtherNodes, "no member passed its health checks, so more nodes are members for now; "+
 			"if only some nodes can serve the Service, select them with %s", Prefix+nodeSelector)
 	}
+}
+
+// onlyWorkingNodesLeave reports whether members cease to get connections, and all of them are on nodes that work.
+func (builder *listenerBuilder) onlyWorkingNodesLeave() (anyLeaves bool) {
+	for _, pool := range builder.poolsInUse() {
+		for _, m := range lists.Pointers(pool.Members) {
+			b := builder.backendAt(m.Address)
+			switch {
+			case ptr.Deref(m.Weight, 1) == 0, b != nil && b.role == subset.Serving:
+			case b == nil || b.status.Condition != subset.Working:
+				return false
+			default:
+				anyLeaves = true
+			}
+		}
+	}
+	return anyLeaves
 }
 
 func hasFamily(family v1.IPFamily) func([]*backend) bool {

@@ -182,6 +182,15 @@ func (r *resolver) existingMembers() (all []*tree.Member) {
 	return all
 }
 
+// backendAt returns the backend with this address, or nil.
+func (r *resolver) backendAt(address string) *backend {
+	at, found := slices.BinarySearchFunc(r.backends, address, func(b backend, address string) int { return cmp.Compare(b.address, address) })
+	if !found {
+		return nil
+	}
+	return &r.backends[at]
+}
+
 // checkMemberSubnets warns about the first desired member whose subnet might have no route to its node.
 // resolveListeners must have run.
 func (r *resolver) checkMemberSubnets() {
@@ -190,11 +199,11 @@ func (r *resolver) checkMemberSubnets() {
 			continue
 		}
 		for _, m := range l.Pool.Members {
-			at, isNode := slices.BinarySearchFunc(r.backends, m.Address, func(b backend, address string) int { return cmp.Compare(b.address, address) })
-			if !isNode || m.SubnetID == nil {
+			b := r.backendAt(m.Address)
+			if b == nil || m.SubnetID == nil {
 				continue
 			}
-			if b := &r.backends[at]; r.isWrongMemberSubnet(*m.SubnetID, b.port) || r.mayLackRouteToNode(*m.SubnetID, b.port) {
+			if r.isWrongMemberSubnet(*m.SubnetID, b.port) || r.mayLackRouteToNode(*m.SubnetID, b.port) {
 				r.warnAboutWrongMemberSubnet(b, *m.SubnetID)
 				return
 			}

@@ -123,7 +123,7 @@ func (r *resolver) nodeNeutronPorts(families []v1.IPFamily) (members, others []*
 			others = append(others, m.port)
 		default:
 			members = append(members, m.port)
-			if m.port == nil && m.initialized && !m.drainingOrDown {
+			if mustServe := m.role == subset.Serving && !m.drainingOrDown; mustServe && m.initialized && m.port == nil {
 				unknown = append(unknown, m.name)
 			}
 		}

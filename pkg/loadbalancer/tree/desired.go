@@ -76,6 +76,8 @@ type MemberSelection struct {
 	Limited bool
 	// Reselected is true if members are exchanged because of their node's condition or their health checks.
 	Reselected bool
+	// RemovalCanWait is true if nodes cease to get connections, and all of them still work, as after a cordon.
+	RemovalCanWait bool
 	// HasUnreachableMember is true if a node still gets connections although its kubelet has stopped reporting.
 	HasUnreachableMember bool
 	// HasOptionalMembers is true if a pool would do with fewer members, should Octavia's quota refuse these.
