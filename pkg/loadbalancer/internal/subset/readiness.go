@@ -53,7 +53,7 @@ func (c *chooser) mayBeControlPlaneOutage() bool {
 		failedOrRecovered := n.Condition == Unreachable || n.Condition == Working && n.RejoinDelay > 0
 		return failedOrRecovered && n.Departure == Staying && !c.hasSettled(n)
 	})
-	noneReports := len(witnesses) > 1 && !slices.ContainsFunc(witnesses, c.hasBeenReporting)
+	noneReports := !slices.ContainsFunc(witnesses, c.hasBeenReporting)
 	return noneReports || len(changing) >= min(max(len(c.nodes)/4, 2), massChange)
 }
 

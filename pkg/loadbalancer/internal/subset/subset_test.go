@@ -122,6 +122,21 @@ func TestChoose_FailureSettlesFirst(t *testing.T) {
 	}
 }
 
+func TestChoose_ClockOfKubeletIsAhead(t *testing.T) {
+	s := served(3)
+	s.nodes[0].Status = Status{Condition: NotReady, Since: s.Now.Add(time.Hour)}
+	s.wantChange(t, "the failure is dated an hour ahead", 0, 1)
+}
+
+func TestChoose_TrialEndsWithinLimit(t *testing.T) {
+	s := served(200)
+	n := s.members()[0]
+	n.OnTrial = true
+	if s.choose(); n.OnTrial {
+		t.Error("the member is still on trial")
+	}
+}
+
 func TestChoose_RejoinDelay(t *testing.T) {
 	s := served(3)
 	n := s.nodes[0]
@@ -177,6 +192,8 @@ func TestChoose_DisabledMember(t *testing.T) {
 		n.Disabled = true
 	}
 	s.wantChange(t, "all members are disabled", 0, 0)
+	s.members()[0].Disabled = false
+	s.wantChange(t, "all but one are disabled", 0, 0)
 }
 
 func TestChoose_PoolIsNeverEmpty(t *testing.T) {
@@ -210,6 +227,15 @@ func TestChoose_LastMemberStaysWhileUnreachable(t *testing.T) {
 	s.join(2, "zone-0").Condition = NotReady
 	s.wantChange(t, "a node is starting", 1, 0)
 	s.wantChange(t, "it is a member", 0, 0)
+
+	s = served(4)
+	s.nodes[0].Condition = Unreachable
+	s.choose()
+	s.nodes[1].Condition, s.nodes[2].Condition, s.nodes[3].Condition = Unreachable, Down, Down
+	s.nodes[1].Departure, s.nodes[0].Departure = Removing, Removing
+	s.wantMembers(t, "only nodes that are being removed may still run", s.nodes[1])
+	s.setCondition(Down, s.nodes...)
+	s.wantMembers(t, "all nodes are down", s.nodes...)
 }
 
 func TestChoose_ControlPlaneOutageChangesNothing(t *testing.T) {
@@ -323,6 +349,11 @@ func TestChoose_OnlyHealthyMemberStays(t *testing.T) {
 		s.wantChange(t, name+", and no other member passes", 0, 0)
 		s.nodes[1].Health = 1
 		s.wantChange(t, name+", and another member passes", 0, 1)
+	}
+	for _, name := range []string{"down", "being removed"} {
+		s := served(3)
+		s.nodes[0].Status, s.nodes[0].Health = unusable[name], 1
+		s.wantChange(t, name, 0, 1)
 	}
 }
 
