@@ -163,10 +163,13 @@ func (observed *observation) warnOrRejectExposedService(internalOnly bool) {
 	b := observed.actual.Balancer
 	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)
 	inError := b.Provisioning == tree.Failed || observed.children.Failed
+	unenforced := slices.ContainsFunc(observed.notices, func(n spec.Notice) bool { return n.Reason == spec.SourceRangesNotEnforced })
 	var effect string
 	switch {
 	case internalOnly && inError:
 		effect = "It may be reachable from outside while the load balancer or one of its listeners, pools or members is in ERROR"
+	case internalOnly && unenforced:
+		effect = "It may be reachable from outside; see the event " + spec.SourceRangesNotEnforced
 	case internalOnly:
 		effect = "Only clients in the project's own subnets, or in private source ranges, can connect"
 	case b.HasVIP(observed.assigned.Known):

@@ -150,6 +150,19 @@ func TestPeerPorts_NewListenerDoesNotOpenServingPort(t *testing.T) {
 	}
 }
 
+// The listener on 1026 is created beside the one on 80, so its own port is its peer port.
+func TestPeerPorts_RangesAddedAfterPortChanged(t *testing.T) {
+	life(t, 1, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		w.change("web", firstPortAt(1026))
+		pass(3 * time.Minute)
+		w.change("web", fromOffice)
+		pass(3 * time.Minute)
+		if l, _, _ := w.listenerAt(1026); l.PeerPort != 1026 || !p.heard(spec.SourceRangesNotEnforced) {
+			t.Errorf("got the peer port %d and the events %q, want 1026 and a warning", l.PeerPort, p.said())
+		}
+	})
+}
+
 func TestTLSToMembers_KeptWhenProxyProtocolIsAdded(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -31,8 +32,7 @@ func (r *resolver) checkPeerPorts() {
 	}
 	current, planned := r.countListeners()
 	add := func(exposed tree.Key, affects func(*portIntent) bool) {
-		cause := fmt.Sprintf("an amphora opens one TCP port for each listener to all clients, starting at %d, and that can include port %d", firstPeerPort, exposed.Port)
-		advice := fmt.Sprintf("use a port above %d instead of %d", firstPeerPort+planned+peerPortDrift, exposed.Port)
+		cause, advice := describePeerPort(exposed, planned)
 		r.addMissingProtection(r.unenforcedRestriction(SourceRangesNotEnforced, cause, advice, affects))
 	}
 	isNew := func(p *portIntent) bool { return !r.serves(p) }
@@ -45,8 +45,10 @@ func (r *resolver) checkPeerPorts() {
 			add(p.key, func(other *portIntent) bool { return other.key == p.key })
 		case isPeerPort(p.key, planned):
 			add(p.key, isNew)
+			r.warnIfPeerPortPossible(p, planned)
 		default: // even if no port is new, so that the ports are recorded and a lost listener is not taken for a new one
 			add(p.key, addsListener)
+			r.warnIfPeerPortPossible(p, planned)
 		}
 	}
 	if !changesBalancer {
@@ -58,6 +60,23 @@ func (r *resolver) checkPeerPorts() {
 			add(l.Key(), addsListener)
 		}
 	}
+}
+
+// warnIfPeerPortPossible warns about an existing listener that is open to all clients if earlier listeners have moved the
+// peer ports up. Nothing shows whether they have.
+func (r *resolver) warnIfPeerPortPossible(p *portIntent, listeners int) {
+	if r.ownListener(p) != nil {
+		cause, advice := describePeerPort(p.key, listeners)
+		r.addAdvice(SourceRangesNotEnforced, "%s may not be enforced if the load balancer has had other listeners: %s; %s",
+			cmp.Or(r.ranges.key, "the restriction of clients"), cause, advice)
+	}
+}
+
+// describePeerPort says why a port can be open to all clients, and what to do about it.
+func describePeerPort(exposed tree.Key, listeners int) (cause, advice string) {
+	cause = fmt.Sprintf("an amphora opens one TCP port for each listener to all clients, starting at %d, and that can include port %d",
+		firstPeerPort, exposed.Port)
+	return cause, fmt.Sprintf("use a port above %d instead of %d", firstPeerPort+listeners+peerPortDrift, exposed.Port)
 }
 
 // countListeners returns how many listeners the load balancer has with the ports that already serve, and with all ports.
