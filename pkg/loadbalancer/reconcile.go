@@ -24,7 +24,7 @@ type reconcile struct {
 	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
 	// backends holds the nodes and endpoints. After the reconcile's first write, they are read again only if the Service
-	// is edited or backendsStale is set; any other change to them enqueues a new reconcile.
+	// is edited, backendsStale is set or lostNodeWhileCreating is true; any other change to them enqueues a new reconcile.
 	// backendsStale is set after a node has left, and after a failover or replacement job, which can be slow.
 	backends      backends
 	backendsStale bool

@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/plan"
@@ -124,12 +128,23 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 		r.attempts.resetSuccessCounts()
 		c.states.setStateAndSummary(state, serviceSummary{service: state.service, balancerID: c.states.summary(keyOf(state.service)).balancerID})
 	}
-	if edited || len(r.attempts.done) == 0 || r.backendsStale {
+	if edited || len(r.attempts.done) == 0 || r.backendsStale || c.lostNodeWhileCreating(r) {
 		r.backendsStale = false
 		r.backends = c.readBackends(ctx, state.service)
 		clear(r.writtenPods)
 	}
 	return c.newKubeState(state, cluster, services, r.backends, r.listCacheCutoff()), nil
+}
+
+// lostNodeWhileCreating reports whether a node has been deleted since the reconcile read the nodes for a load balancer that
+// it has created. The members must then be corrected before the address is published, because another node can have that
+// node's address by now, and lack the managed security group.
+func (c *Controller) lostNodeWhileCreating(r *reconcile) bool {
+	if !hasStep[plan.CreateLoadBalancer](r.attempts.done) || r.attempts.planCount > maxReplansAfterNodeLoss {
+		return false
+	}
+	current := sets.New(lists.Map(c.listNodes(), (*v1.Node).GetUID)...)
+	return !current.HasAll(lists.Map(r.backends.nodes, (*v1.Node).GetUID)...)
 }
 
 // invalidServiceError wraps the errors that validateNewService finds in a Service's settings without reading the cloud.
