@@ -105,9 +105,7 @@ func (w *world) hand(args []string) {
 	change := known(w, handChanges, args[1])
 	if t, ok := w.disturb(args[0]); ok {
 		change(w, t)
-		if repaired := time.Now().Add(driftLimit); repaired.After(w.due) {
-			w.due = repaired
-		}
+		w.restAfter(driftLimit)
 	}
 }
 
@@ -298,7 +296,8 @@ func (w *world) liftQuotas() {
 		w.setQuota(resource, -1)
 	}
 	if w.limited {
-		w.limited, w.due = false, time.Now().Add(6*time.Minute) // its longest pause is five
+		w.limited = false
+		w.restAfter(6 * time.Minute) // its longest pause is five
 	}
 }
 

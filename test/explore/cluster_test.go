@@ -25,87 +25,7 @@ import (
 	"underlay/test/explore/packet"
 )
 
-const (
-	gate       v1.PodConditionType = prefix + "member"
-	drainTaint                     = "karpenter.sh/disrupted"
-	scaleTaint                     = "ToBeDeletedByClusterAutoscaler"
-)
-
-// node NAME join|leave|vanish|replace|drain|scale-down|exclude|restore|unready|ready. A node that leaves keeps its server.
-func (w *world) node(args []string) {
-	name, what := args[0], args[1]
-	w.nodeChanged[name] = time.Now()
-	if _, exists := w.servers[name]; !exists {
-		if what == "join" || what == "replace" {
-			w.joinNode(name)
-		}
-		return
-	}
-	change := func(do func(n *v1.Node)) func() {
-		return func() { kubetest.Update(w.t, w.api.CoreV1().Nodes(), name, do) }
-	}
-	untaint := func(n *v1.Node) {
-		n.Spec.Taints = slices.DeleteFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == drainTaint || t.Key == scaleTaint })
-	}
-	taint := func(key string) func() {
-		return change(func(n *v1.Node) {
-			untaint(n)
-			n.Spec.Taints = append(n.Spec.Taints, v1.Taint{Key: key, Effect: v1.TaintEffectNoSchedule})
-		})
-	}
-	setReady := func(status v1.ConditionStatus) func() {
-		return func() {
-			nodes := w.api.CoreV1().Nodes()
-			node := must(nodes.Get(w.t.Context(), name, metav1.GetOptions{}))
-			find(node.Status.Conditions, func(c *v1.NodeCondition) bool { return c.Type == v1.NodeReady }).Status = status
-			must(nodes.UpdateStatus(w.t.Context(), node, metav1.UpdateOptions{}))
-		}
-	}
-	known(w, map[string]func(){
-		"unready":    setReady(v1.ConditionFalse),
-		"ready":      setReady(v1.ConditionTrue),
-		"join":       func() {},
-		"leave":      func() { w.removeNode(name, false) },
-		"vanish":     func() { w.removeNode(name, true) },
-		"replace":    func() { w.removeNode(name, true); w.joinNode(name) },
-		"drain":      taint(drainTaint),
-		"scale-down": taint(scaleTaint),
-		"exclude":    change(func(n *v1.Node) { n.Labels[v1.LabelNodeExcludeBalancers] = "true" }),
-		"restore":    change(func(n *v1.Node) { untaint(n); delete(n.Labels, v1.LabelNodeExcludeBalancers) }),
-	}, what)()
-	// A node that drains still serves its own pods.
-	w.unsteady[name] = w.unsteady[name] || what != "drain" && what != "scale-down"
-}
-
-func draining(node *v1.Node) bool {
-	return slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == drainTaint || t.Key == scaleTaint })
-}
-
-// joinNode boots a server, whose kubelet registers. Even nodes have the label pool=even.
-func (w *world) joinNode(name string) {
-	i := number(strings.TrimPrefix(name, "node-"))
-	server := w.bootNode(name+"-"+fmt.Sprint(len(w.cloud.Servers()), "-", w.serial), i)
-	w.serial++
-	w.servers[name] = server
-	node := kubetest.NewNode(name, w.perFamily(fmt.Sprintf("10.244.%d.0/24", i), fmt.Sprintf("fd00:244:%d::/64", i+1))...)
-	node.UID, node.Spec.ProviderID, node.Status.NodeInfo.SystemUUID = "", "openstack:///"+server.ID, server.ID
-	node.Labels = map[string]string{"pool": []string{"even", "odd"}[i%2]}
-	kubetest.Create(w.t, w.api.CoreV1().Nodes(), node)
-	w.cached = nil
-}
-
-func (w *world) removeNode(name string, withServer bool) {
-	for _, pod := range w.cluster().Pods {
-		if pod.Spec.NodeName == name {
-			w.removePod(&pod)
-		}
-	}
-	if withServer {
-		w.cloud.DeleteServer(w.servers[name].ID)
-	}
-	delete(w.servers, name)
-	check(w.api.CoreV1().Nodes().Delete(w.t.Context(), name, metav1.DeleteOptions{}))
-}
+const gate v1.PodConditionType = prefix + "member"
 
 // pod SERVICE add|remove|replace [NODE]
 func (w *world) pod(args []string) {
@@ -123,10 +43,10 @@ func (w *world) podsOf(service string) []v1.Pod {
 	return slices.DeleteFunc(slices.Clone(w.cluster().Pods), func(p v1.Pod) bool { return !packet.Selects(newService(service), &p) })
 }
 
-// addPod starts a pod of a Service on a node, or on the first one.
+// addPod starts a pod of a Service on a node, or on the first one. A stalled node starts none.
 func (w *world) addPod(service, node string) {
 	s := w.service(service)
-	on := find(w.cluster().Nodes, func(n *v1.Node) bool { return node == "" || n.Name == node })
+	on := find(w.cluster().Nodes, func(n *v1.Node) bool { return (node == "" || n.Name == node) && w.stalled[n.Name] == nil })
 	if s == nil || on == nil {
 		return
 	}

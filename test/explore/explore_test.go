@@ -3,6 +3,7 @@ package explore
 import (
 	"flag"
 	"fmt"
+	"iter"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -26,16 +27,17 @@ var (
 	findings   = flag.Int("findings", 1, "how many different breaches end the run")
 	shrinkTime = flag.Duration("shrink", time.Minute, "how long to shrink each history that breaks a promise")
 	allLimited = flag.Bool("limits", false, "give every history a small limit of members")
+	onlyUpkeep = flag.Bool("upkeep", false, "play only the histories of node upkeep, one for every seed")
+	accidents  = flag.Int("accidents", -1, "leave out the steps that would give a history more accidents than this")
 	file       = flag.String("history", "", "a file with one history, which is played and shown instead")
 )
 
-// shortRun is how many histories a plain go test plays.
+// shortRun is how many seeds a plain go test plays.
 const shortRun = 250
 
 // skippedSeeds are the histories that are known to fail, each with the reason. Only a run without -time skips them.
 var skippedSeeds = map[int]string{
 	9:   "documented limit: a Service becomes a guest on its own load balancer after its tags are removed",
-	88:  "the judge lacks an obstacle for a requested address outside the subnet of subnet-id",
 	156: "an invalid Service whose annotations were removed gets another message for the same cause after a restart",
 }
 
@@ -68,25 +70,39 @@ func TestExplore(t *testing.T) {
 	if raceDetector() || testing.Short() {
 		count /= 15
 	}
-	var played, steps, writes int
-	found := map[string]int{}
-	for ; len(found) < *findings && (time.Since(began) < *duration || *duration == 0 && played < count); played++ {
-		if *duration == 0 && skippedSeeds[first+played] != "" {
+	var result tally
+	goesOn := func(seeds int) bool {
+		return len(result.kinds) < *findings && (time.Since(began) < *duration || *duration == 0 && seeds < count)
+	}
+	seeds := 0
+	for ; goesOn(seeds); seeds++ {
+		if *duration == 0 && skippedSeeds[first+seeds] != "" {
 			continue
 		}
-		h := numberedHistory(first + played)
-		o := play(t, h)
-		steps, writes = steps+o.steps, writes+o.writes
-		if o.breach == nil {
-			continue
-		}
-		if found[o.breach.kind]++; found[o.breach.kind] == 1 {
-			t.Errorf("history %d breaks a promise\n%s", first+played, describe(shrink(t, h, o)))
-		} else {
-			t.Errorf("history %d, too: %s: %s", first+played, o.breach.promise, brief(o.breach.text))
+		for name, h := range historiesOf(first + seeds) {
+			h = h.withAtMost(*accidents)
+			o := play(t, h)
+			if isNew := result.add(name, o); isNew {
+				h, o = shrink(t, h, o)
+				t.Errorf("history %s breaks a promise (accidents: %d)\n%s", name, h.accidents(), describe(h, o))
+			} else if o.breach != nil {
+				t.Errorf("history %s, too: %s: %s", name, o.breach.promise, brief(o.breach.text))
+			}
 		}
 	}
-	fmt.Printf("explored %d histories from seed %d: %d steps, %d writes judged, %s\n", played, first, steps, writes, time.Since(began).Round(time.Second))
+	fmt.Printf("explored %d seeds from %d in %s: %s", seeds, first, time.Since(began).Round(time.Second), &result)
+}
+
+// historiesOf yields the histories of a seed, with their names. Every third seed also has one of node upkeep.
+func historiesOf(seed int) iter.Seq2[string, history] {
+	return func(yield func(string, history) bool) {
+		if !*onlyUpkeep && !yield(fmt.Sprint(seed), numberedHistory(seed)) {
+			return
+		}
+		if *onlyUpkeep || seed%3 == 1 {
+			yield(fmt.Sprint(seed, "/upkeep"), upkeepHistory(seed))
+		}
+	}
 }
 
 func firstSeed() int {
@@ -157,7 +173,7 @@ func optional(index int, step string) int {
 		return 1
 	case slices.Contains([]string{"create", "metallb", "inherit", "edit", "recreate", "delete", "status"}, words[0]):
 		return 2
-	case words[0] == "copy":
+	case words[0] == "copy", words[0] == "node":
 		return 3
 	}
 	return len(words)

@@ -51,6 +51,8 @@ type generator struct {
 	protects bool
 	// limits adds nodes, and a limit of members that is smaller than their number.
 	limits bool
+	// upkeep adds zones, and the moves with which nodes join, reboot, fail and are replaced.
+	upkeep bool
 	// last is the Service of the last move.
 	last string
 }
@@ -107,6 +109,9 @@ func (g *generator) setUp() {
 	if g.limits {
 		g.chooseLimit()
 	}
+	if g.upkeep {
+		g.chooseZones()
+	}
 	g.moves, g.edits = g.stress(g.allMoves()), g.stress(g.allEdits())
 	g.moves = append(g.moves, choice{5, g.create}, choice{9, g.edit}, choice{3, g.delete}, choice{2, g.node}, choice{2, g.loseBalancer})
 	g.edits = append(g.edits, choice{1, g.ports})
@@ -121,6 +126,9 @@ func (g *generator) setUp() {
 		g.stressLimits()
 	}
 	g.useCloud()
+	if g.upkeep {
+		g.stressUpkeep()
+	}
 	if g.has("occm") {
 		g.takeOver()
 		return

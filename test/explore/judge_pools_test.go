@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/explore/packet"
 )
@@ -21,19 +19,6 @@ func (wish wish) bounded() bool { return wish.served && wish.limit > 0 && !wish.
 
 // leavesNodesOut reports whether a limit is small enough to matter in a history.
 func (wish wish) leavesNodesOut() bool { return wish.bounded() && wish.limit < number(defaultLimit) }
-
-func nodeReady(node *v1.Node) bool { return kubetest.Condition(node, v1.NodeReady) == v1.ConditionTrue }
-
-// usable returns the names of the eligible nodes that are Ready and not draining.
-func (w *world) usable(n network, s *v1.Service) []string {
-	var names []string
-	for _, node := range w.eligible(n, s) {
-		if nodeReady(&node) && !draining(&node) {
-			names = append(names, node.Name)
-		}
-	}
-	return names
-}
 
 // memberNodes returns the names of the nodes whose member in a pool (nil: none) matches.
 func (n network) memberNodes(pool *simulator.PoolState, matches func(simulator.MemberState) bool) []string {
@@ -93,7 +78,27 @@ func (w *world) carries(n network, node string, group *simulator.SecurityGroupSt
 	})
 }
 
-// judgePools: at rest, the ports of a Service use the same nodes, and only those have its managed group.
+// noteMembers remembers the nodes that are members now, and the Services whose pools have room for all nodes.
+func (w *world) noteMembers(n network) {
+	for _, s := range n.Services {
+		if wish := w.wish(&s); !wish.bounded() || len(w.eligible(n, &s)) <= wish.limit {
+			w.record(key(&s)).hadRoom = true
+		}
+	}
+	for _, b := range n.Balancers {
+		for _, pool := range b.Pools {
+			r := w.records[serviceIn(pool.Name)]
+			for _, node := range n.memberNodes(&pool, anyMember) {
+				if id := w.servers[node].ID; r != nil && !slices.Contains(r.members, id) {
+					r.members = append(r.members, id)
+				}
+			}
+		}
+	}
+}
+
+// judgePools: at rest, the ports of a Service use the same nodes, and only present and former members have its managed
+// group. If its pools have had room for all nodes, any node that is not excluded may have the group.
 func (w *world) judgePools(n network) *breach {
 	for _, s := range n.Services {
 		pools := n.servicePools(&s)
@@ -112,39 +117,11 @@ func (w *world) judgePools(n network) *breach {
 			continue
 		}
 		for _, node := range n.Nodes {
-			mayHaveConnections := slices.Contains(members, node.Name) || draining(&node) // ovn has no draining members
-			if w.carries(n, node.Name, group) && !mayHaveConnections {
+			r := w.record(key(&s))
+			wasWanted := r.hadRoom || slices.Contains(r.members, w.servers[node.Name].ID)
+			mayHaveIt := slices.Contains(members, node.Name) || draining(&node) || wasWanted && !excluded(&node)
+			if w.carries(n, node.Name, group) && !mayHaveIt {
 				return newBreach("No leak", "%s is not a member of %s, and has its security group", node.Name, key(&s))
-			}
-		}
-	}
-	return nil
-}
-
-// judgeGrowth: a pool that has had enough usable members for a moment gains no node, except from another pool of its Service.
-func (w *world) judgeGrowth(before, after network) *breach {
-	for _, s := range before.Services {
-		now := w.wish(&s)
-		unchanged := func(old wish) bool {
-			sameNodes := old.selector == now.selector && slices.Equal(old.families, now.families)
-			return old.bounded() && old.limit <= now.limit && sameNodes
-		}
-		if !now.leavesNodesOut() || !all(w.recent(key(&s)), unchanged) {
-			continue
-		}
-		usable, members := w.usable(before, &s), before.serviceNodes(&s, anyMember)
-		unreliable := func(node string) bool {
-			return !slices.Contains(usable, node) || time.Since(w.nodeChanged[node]) < moment
-		}
-		for _, was := range before.servicePools(&s) {
-			if len(slices.DeleteFunc(before.memberNodes(was, getsTraffic), unreliable)) < now.limit {
-				continue
-			}
-			for _, is := range after.servicePools(&s) {
-				nodes := after.memberNodes(is, anyMember)
-				if gained := find(nodes, func(node *string) bool { return !slices.Contains(members, *node) }); is.ID == was.ID && gained != nil {
-					return newBreach("Quiet", "a pool of %s has enough usable members, and gains %s", key(&s), *gained)
-				}
 			}
 		}
 	}

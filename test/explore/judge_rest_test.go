@@ -53,6 +53,13 @@ func (w *world) rest() {
 	}
 }
 
+// restAfter keeps a rest from ending before that time has passed.
+func (w *world) restAfter(d time.Duration) {
+	if due := time.Now().Add(d); due.After(w.due) {
+		w.due = due
+	}
+}
+
 // judgeIfCalm returns how long to wait before the next look, or 0 if the rest is over.
 func (w *world) judgeIfCalm(waited time.Duration) time.Duration {
 	late := waited > w.patience()
@@ -81,6 +88,7 @@ func (w *world) judgeIfCalm(waited time.Duration) time.Duration {
 // noteRest forgets what excused the product until now.
 func (w *world) noteRest(n network) {
 	clear(w.unsteady)
+	w.lastRest = time.Now()
 	w.forgetClosedPorts(n)
 	maps.DeleteFunc(w.left, func(name string, _ bool) bool { return !w.cannotLeave(n, name) }) // the next process will not know it
 	w.cloud.ResetCalls()
@@ -93,7 +101,7 @@ func (w *world) noteRest(n network) {
 			// A cause that returns needs a new Warning. Open NodePorts are no obstacle, and last while the Service is ready.
 			w.warnings[s.UID] = slices.DeleteFunc(w.warnings[s.UID], func(w warning) bool { return !nodePortsExposed.namedIn([]string{w.text}) })
 		}
-		if len(w.obstacles(n, &s)) == 0 {
+		if r.sound = len(w.obstacles(n, &s)) == 0; r.sound {
 			r.mayMove, r.disturbed = false, false
 		}
 	}

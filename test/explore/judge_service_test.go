@@ -195,7 +195,7 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 				return newBreach("Address", "%s arrives at %s", flow{p, name}, path.Service)
 			case path.Service != name && path.Lost != "" || !slices.Contains(want.may, end):
 				return newBreach("Progress", "%s has the stale member %s", name, path.Member)
-			case path.Lost != "" && !path.Down && !frozen && !hopeless:
+			case path.Lost != "" && path.Lost != packet.NotForwarded && !path.Down && !frozen && !hopeless:
 				return newBreach("Progress", "%s is lost at %s: %s", flow{p, name}, end, path.Lost)
 			case path.Arrives():
 				got = append(got, end)
@@ -204,12 +204,15 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 				return newBreach("Progress", "pod %s is a member, and its gate stays closed", pod.Name)
 			}
 		}
+		if fault := w.judgeChoice(n, s, fate, want.excused); fault != nil {
+			return fault
+		}
 		unreached := slices.DeleteFunc(slices.Clone(want.must), func(end string) bool { return slices.Contains(got, end) })
-		if len(unreached) > want.spare {
-			return newBreach("Progress", "%s reaches %v, not %d of %v %s", flow{p, name}, got, len(want.must)-want.spare, want.must, fate.Dropped)
+		if len(unreached) > want.spare() {
+			return newBreach("Progress", "%s reaches %v, not %d of %v %s", flow{p, name}, got, len(want.must)-want.spare(), want.must, fate.Dropped)
 		}
 		if want.some && len(got) == 0 {
-			return newBreach("Progress", "%s reaches nothing, although a draining node could serve it", flow{p, name})
+			return newBreach("Progress", "%s reaches nothing, although a node could serve it", flow{p, name})
 		}
 	}
 	return nil
@@ -232,17 +235,27 @@ func (w *world) wantedPackets(n network, s *v1.Service, port v1.ServicePort) []p
 // backends are the names of the nodes or pods that must get a Service's packets, and of those that may be members.
 type backends struct {
 	must, may []string
-	// spare is how many of must a limit of members leaves out.
-	spare int
+	// limit is the limit of members, or 0.
+	limit int
 	// some: at least one must get packets.
 	some bool
+	// excused are the nodes whose members a hand has disabled.
+	excused []string
+}
+
+// spare returns how many of must the limit leaves out. A disabled member keeps its place, even on a cordoned node.
+func (b *backends) spare() int {
+	if b.limit == 0 {
+		return 0
+	}
+	return max(0, len(b.must)+len(b.excused)-b.limit)
 }
 
 // excuse lets a node ("": none) go without packets.
 func (b *backends) excuse(node string) {
 	if node != "" {
 		b.must = slices.DeleteFunc(slices.Clone(b.must), func(name string) bool { return name == node })
-		b.some = false
+		b.some, b.excused = false, append(b.excused, node)
 	}
 }
 
@@ -250,7 +263,7 @@ func (b *backends) excuse(node string) {
 func (w *world) eligible(n network, s *v1.Service) []v1.Node {
 	selector := wishOf(s).selector
 	return slices.DeleteFunc(slices.Clone(n.Nodes), func(node v1.Node) bool {
-		return node.Labels[v1.LabelNodeExcludeBalancers] != "" || selector != "" && selector != "pool="+node.Labels["pool"]
+		return excluded(&node) || selector != "" && selector != "pool="+node.Labels["pool"]
 	})
 }
 
@@ -266,24 +279,17 @@ func (w *world) backends(n network, s *v1.Service) backends {
 		b.may = b.must
 		return b
 	}
-	var drained []string
-	for _, node := range w.eligible(n, s) {
-		serves := !wish.local || n.HasPod(node.Name, s)
-		b.some = b.some || serves
-		if draining(&node) && (!wish.local || !serves) {
-			drained = append(drained, node.Name)
-			continue
-		}
-		if b.may = append(b.may, node.Name); serves {
-			b.must = append(b.must, node.Name)
-		}
+	eligible := w.eligible(n, s)
+	b.may = namesOf(eligible, anyNode)
+	if wish.local {
+		b.must = namesOf(eligible, func(node *v1.Node) bool { return n.HasPod(node.Name, s) && w.stalled[node.Name] == nil })
+		b.some = len(b.must) > 0
+		return b
 	}
-	usable := w.usable(n, s)
-	if wish.leavesNodesOut() {
-		b.must, b.spare = usable, max(0, len(usable)-wish.limit)
-	}
-	if wish.local || len(usable) == 0 || w.keptInError(s, n.balancerAt(shown(s))) {
-		b.may = append(b.may, drained...)
-	}
+	b.must = namesOf(eligible, w.usable)
+	b.limit = wish.limit
+	// Nothing tells which of the nodes that are not Ready can forward.
+	stalled := namesOf(eligible, func(node *v1.Node) bool { return w.stalled[node.Name] != nil })
+	b.some = find(eligible, nodeReady) != nil || len(eligible) > 0 && len(stalled) == 0
 	return b
 }

@@ -112,11 +112,18 @@ func (w *world) judgeConditions(n network) *breach {
 	for _, f := range missing(n.flows(w.foreign), nil) {
 		s := n.service(f.service)
 		demanded := !w.staysOpen(f.service, w.wish(s)) && !w.wish(s).admitsInternet()
-		if wishOf(s).served && ready(s) && w.unwanted(n, f) && demanded {
+		if wishOf(s).served && ready(s) && w.unwanted(n, f) && demanded && !atHiddenPeerPort(n, f) {
 			return newBreach("Truth", "the Service is ready, although %s is open", f)
 		}
 	}
 	return nil
+}
+
+// atHiddenPeerPort reports whether a flow gets in at a peer port that the number of listeners does not reveal. The API
+// does not show such a port, so a Warning is all that can be expected.
+func atHiddenPeerPort(n network, f flow) bool {
+	b := n.balancerAt(f.To)
+	return packet.IsPeerPort(b, f.Protocol, f.Port) && f.Port >= firstPeerPort+len(b.Listeners)
 }
 
 func (w *world) judgeCondition(n network, s *v1.Service) *breach {

@@ -20,6 +20,8 @@ import (
 func (w *world) judgeWrite(before, after network, r *http.Request) *breach {
 	w.noteCopies(before)
 	w.noteTrials(before)
+	w.noteMembers(before)
+	w.noteMembers(after)
 	defer w.noteWantedPorts(after)
 	return cmp.Or(
 		w.judgeForeign(before, after),
@@ -29,7 +31,7 @@ func (w *world) judgeWrite(before, after network, r *http.Request) *breach {
 		w.judgeClosed(before.finished(), after.finished()),
 		w.judgeMoved(before.finished(), after.finished()),
 		w.judgeKept(before.finished(), after.finished()),
-		w.judgeGrowth(before.finished(), after.finished()),
+		w.judgeMemberChanges(before.finished(), after.finished()),
 		w.judgeGroupFirst(before.finished(), after.finished()),
 		w.judgeLiving(before, after),
 		w.judgeReleased(before, after),

@@ -141,6 +141,12 @@ type record struct {
 	disturbed bool
 	// served are the ports that have had a listener, by portName. They last until the Service drops them.
 	served map[string]*servedPort
+	// sound: it had no obstacle at the last rest.
+	sound bool
+	// hadRoom: at some time, its limit of members left no node out.
+	hadRoom bool
+	// members are the servers that have been members, by ID.
+	members []string
 	// beforeEdit is the Service as it was before its last edit.
 	beforeEdit *v1.Service
 	// forged: its status or the controller's annotations were overwritten.
@@ -176,6 +182,10 @@ type memory struct {
 	unsteady map[string]bool
 	// nodeChanged is when a step last changed each node.
 	nodeChanged map[string]time.Time
+	// transitions counts the changes of each node's Ready condition.
+	transitions map[types.UID]int
+	// silent are the nodes that are NotReady only because their kubelets cannot reach the API server.
+	silent []string
 	// foreign are the IDs and routes of others.
 	foreign map[string]bool
 	// certificates are the serial numbers in the valid Secrets, by namespace; stored are those in Barbican, by reference.
@@ -201,7 +211,7 @@ type memory struct {
 	// nodesOpened is when a hand opened the nodes' own group.
 	nodesOpened time.Time
 
-	lastMove, lastWrite time.Time
+	lastMove, lastWrite, lastRest time.Time
 	// due is when the product has retried all that a quota refused or a call that hangs, and has seen what a hand did.
 	due         time.Time
 	lastRequest string
@@ -220,6 +230,7 @@ func newMemory() memory {
 		certificates: map[string]int{}, stored: map[string]int{}, warnings: map[types.UID][]warning{}, events: map[string]*v1.Event{},
 		refusals: map[string]int{}, strays: map[string]time.Time{}, opened: map[string]time.Time{}, dead: map[string]bool{}, poisoned: map[string]bool{},
 		inherited: map[string]bool{}, adopted: map[string]bool{}, disabled: map[string]bool{}, nodeChanged: map[string]time.Time{},
+		transitions: map[types.UID]int{},
 	}
 }
 

@@ -204,8 +204,10 @@ func (w *world) wouldWiden(s *v1.Service) bool {
 	})
 }
 
+const firstPeerPort = 1025
+
 // isLowPort reports whether a port is among those that histories use to meet the peer ports.
-func isLowPort(p v1.ServicePort) bool { return 1025 <= p.Port && p.Port <= 1027 }
+func isLowPort(p v1.ServicePort) bool { return firstPeerPort <= p.Port && p.Port <= firstPeerPort+2 }
 
 // meetsPeerPort reports whether a restricted port of a Service, or of another on its load balancer, may be a peer port
 // once the Service has all its listeners. The API does not show peer ports, so each such port counts.
@@ -261,7 +263,13 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 	all, wish := w.mistakes(s), w.wish(s)
 	all.notice(w.limited, everything, "LoadBalancerMembersRefused", "quota", "409")
 	all.add(w.lacks.octavia, everything, "Octavia", "load-balancer")
-	all.notice(w.lacks.floatingIPs && !wish.internal, placement, "NoFloatingNetwork", "floating IP", "floating IPs")
+	getsNoFloatingIP := w.lacks.floatingIPs && !wish.internal
+	all.notice(getsNoFloatingIP, placement, "NoFloatingNetwork", "floating IP", "floating IPs")
+	// While it fails, an inherited Service keeps its status, even if a new load balancer has a second address.
+	all.notice(getsNoFloatingIP && w.adopted[key(s)], oneFamily, "NoFloatingNetwork", "floating IP", "floating IPs")
+	// A copy with the controller's annotations may get its own load balancer, and so the provider of cloud.conf.
+	isNewCopy := w.record(key(s)).original != "" && shown(s) == ""
+	all.include(isNewCopy && len(wish.ranges) > 0 && w.mixedProviders && w.ovn && w.nodesAdmitAll(), notEnforced)
 	if wish.tls && wish.has(v1.ProtocolTCP, 443) {
 		notUsed := []string{"CertificateNotUsed"}
 		all.include(w.certificates[s.Namespace] == 0, obstacle{onePort, 443, []string{secretName}, notUsed})
@@ -429,18 +437,21 @@ func (w *world) addressObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	succeeds := inherited && w.record(name).inherited == ""
 	all.notice(w.asksLate(s) || succeeds, placement, "SettingIsFixed", wish.address)
 	ip := n.floatingIP(wish.address)
+	// An address stays with the Service that shows it, also while that one has no load balancer.
+	shownByOther := slices.ContainsFunc(n.Services, func(other v1.Service) bool {
+		return shows(&other, wish.address) && wishOf(&other).served
+	})
 	switch {
 	case !public(wish.address):
 		taken, _ := n.NextHop(wish.address)
 		all.notice(b != nil, placement, "SettingIsFixed", wish.address)
-		all.add(taken != nil, changes, wish.address, "409")
+		all.add(taken != nil || shownByOther, changes, wish.address, "409")
+		all.add(b == nil && w.outsideNetwork(s, wish.address), changes, wish.address)
 	default:
 		shared := b != nil && (serviceIn(b.Name) != name || len(tenants(b, name)) > 0 || slices.ContainsFunc(w.family(name), func(other string) bool {
 			return other != name && (w.waitsOn(n, other, b) || w.limited && tagged(b, other))
 		}))
-		theirs := wish.address == shown(&w.made.neighbour) || slices.ContainsFunc(n.Services, func(other v1.Service) bool {
-			return shown(&other) == wish.address && wishOf(&other).served
-		})
+		theirs := wish.address == shown(&w.made.neighbour) || shownByOther
 		rival := find(n.Services, func(other *v1.Service) bool {
 			return key(other) != name && wishOf(other).served && other.Spec.LoadBalancerIP == wish.address && !s.CreationTimestamp.Before(&other.CreationTimestamp)
 		})
@@ -448,4 +459,15 @@ func (w *world) addressObstacles(n network, s *v1.Service, b *simulator.LoadBala
 		all.add(rival != nil && len(w.family(key(rival))) > 1, placement, wish.address)
 		all.add(ip == nil || ip.PortID != "" && (b == nil || ip.PortID != b.VIPPortID) || shared || theirs, placement, wish.address)
 	}
+}
+
+// outsideNetwork reports whether subnet-id places a new load balancer in a network that does not have the address.
+func (w *world) outsideNetwork(s *v1.Service, address string) bool {
+	id := cmp.Or(s.Annotations[subnetKey], w.subnetID(w.subnet))
+	for _, network := range w.cloud.Networks() {
+		if slices.ContainsFunc(network.Subnets, func(subnet simulator.SubnetState) bool { return subnet.ID == id }) {
+			return !slices.ContainsFunc(network.Subnets, func(subnet simulator.SubnetState) bool { return packet.Within(subnet.CIDR, address) })
+		}
+	}
+	return false
 }

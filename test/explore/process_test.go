@@ -144,7 +144,7 @@ func (p *process) carry(r *http.Request, writes bool) (resp *http.Response, faul
 		w.journal.add("fault", "%s: %s %s", fault, r.Method, r.URL.Path)
 	}
 	if fault == "hung" {
-		w.due = time.Now().Add(longestHang + calm)
+		w.restAfter(longestHang + calm)
 	}
 	if fault == "refused" || fault == "dropped" {
 		return nil, fault, nil

@@ -36,6 +36,7 @@ type setup struct {
 
 	// The cluster
 	nodes     int  // how many it starts with
+	zones     int  // how many zones they are spread over
 	neighbour bool // a second cluster of the same name has a Service in the project
 	gates     bool // pods of a Service without NodePorts have a readiness gate
 	lag       bool // watches are late
@@ -59,11 +60,13 @@ func (w *world) choose(words []string) {
 		"no-octavia": &w.lacks.octavia, "no-barbican": &w.lacks.barbican, "no-groups": &w.lacks.groups, "no-floating-ips": &w.lacks.floatingIPs,
 		"neighbour": &w.neighbour, "gates": &w.gates, "lag": &w.lag, "occm": &w.occm,
 	}
-	w.nodes = 2
+	w.nodes, w.zones = 2, 1
 	for _, word := range words {
 		switch name, value, _ := strings.Cut(word, "="); name {
 		case "nodes":
 			w.nodes = number(value)
+		case "zones":
+			w.zones = number(value)
 		case "limit":
 			w.limit = value
 		default:
@@ -78,7 +81,7 @@ func (w *world) choose(words []string) {
 
 // buildCloud makes the networks and their router.
 func (w *world) buildCloud() {
-	w.cloud = &cloudtest.Cloud{Cloud: simulator.New(simulator.Options{})}
+	w.cloud = &cloudtest.Cloud{Cloud: simulator.New(simulator.Options{Zones: zones})}
 	c := w.cloud
 	c.Nodes = c.AddNetwork(simulator.NetworkSpec{Name: "nodes", Subnets: w.perFamily(subnetCIDRs["nodes"], subnetCIDRs["nodes6"])})
 	c.External = c.AddNetwork(simulator.NetworkSpec{Name: "public", Subnets: w.perFamily("203.0.113.0/24", "2001:db8:e::/64"), External: true})
@@ -130,12 +133,12 @@ func (w *world) subnetID(word string) string {
 }
 
 // bootNode boots the server of the node with this number.
-func (w *world) bootNode(name string, i int) simulator.Server {
+func (w *world) bootNode(name string, i int, zone string) simulator.Server {
 	network := w.cloud.Nodes
 	if w.split && i%2 == 1 {
 		network = w.secondNetwork
 	}
-	server := w.cloud.AddServer(simulator.ServerSpec{Name: name, Networks: []simulator.NIC{{NetworkID: network.ID}}})
+	server := w.cloud.AddServer(simulator.ServerSpec{Name: name, Zone: zone, Networks: []simulator.NIC{{NetworkID: network.ID}}})
 	if w.unsecured {
 		w.cloud.SetPortSecurity(server.PortIDs[0], false)
 	}

@@ -75,7 +75,8 @@ type world struct {
 	process *process        // nil while none runs
 	name    string          // --cluster-name
 	servers map[string]simulator.Server
-	serial  int // numbers NodePorts and pods
+	stalled map[string]*stall // by the name of the node
+	serial  int               // numbers NodePorts and pods
 	made    handMade
 	trouble trouble
 	memory
@@ -104,7 +105,8 @@ func play(t *testing.T, h history) (o outcome) {
 }
 
 func newWorld(t *testing.T, words []string) *world {
-	w := &world{t: t, api: newAPI(t), name: "blue", servers: map[string]simulator.Server{}, memory: newMemory()}
+	w := &world{t: t, api: newAPI(t), name: "blue", memory: newMemory()}
+	w.servers, w.stalled = map[string]simulator.Server{}, map[string]*stall{}
 	logTo.Store(&w.journal)
 	w.choose(words)
 	w.buildCloud()
@@ -116,7 +118,7 @@ func newWorld(t *testing.T, words []string) *world {
 	}
 	w.noteForeign()
 	for i := range w.nodes {
-		w.joinNode(fmt.Sprint("node-", i))
+		w.joinNode(fmt.Sprint("node-", i), "", v1.ConditionTrue)
 	}
 	w.removeAPIs()
 	w.start()
@@ -164,11 +166,12 @@ func (w *world) step(words []string) {
 
 // waits are the steps that let time pass.
 var waits = map[string]func(w *world, args []string){
-	"wait":   func(w *world, args []string) { w.pass(must(time.ParseDuration(args[0]))) },
-	"writes": func(w *world, args []string) { w.awaitWrites(number(args[0])) },
-	"rest":   func(w *world, _ []string) { w.rest() },
-	"idle":   func(w *world, _ []string) { w.idle() },
-	"end":    func(w *world, _ []string) { w.finish() },
+	"wait":    func(w *world, args []string) { w.pass(must(time.ParseDuration(args[0]))) },
+	"writes":  func(w *world, args []string) { w.awaitWrites(number(args[0])) },
+	"silence": func(w *world, args []string) { w.silence(must(time.ParseDuration(args[0]))) },
+	"rest":    func(w *world, _ []string) { w.rest() },
+	"idle":    func(w *world, _ []string) { w.idle() },
+	"end":     func(w *world, _ []string) { w.finish() },
 }
 
 // moves are the steps that change something. One that is not possible at its moment does nothing.
@@ -178,7 +181,7 @@ var moves = map[string]func(w *world, args []string){
 	"hand": (*world).hand, "router": (*world).router, "break": (*world).breakOctavia, "quota": (*world).quota,
 	"fail": (*world).fail, "outage": (*world).outage, "crash": (*world).crash, "stop": (*world).stop, "restart": (*world).restart,
 	"configure": (*world).configure, "open-nodes": (*world).openNodes, "inherit": (*world).inherit, "tune": (*world).tune,
-	"operator": (*world).operator, "metallb": (*world).createWithForeignStatus,
+	"operator": (*world).operator, "metallb": (*world).createWithForeignStatus, "zone": (*world).zone,
 }
 
 func (w *world) pass(d time.Duration) {
@@ -240,7 +243,7 @@ func (w *world) cluster() packet.Cluster {
 
 func (w *world) network() network {
 	n := packet.Read(w.cloud.Cloud, w.cluster())
-	n.NoSecurityGroups = w.lacks.groups
+	n.NoSecurityGroups, n.Stalled = w.lacks.groups, sorted(w.stalled)
 	return network{n}
 }
 

@@ -12,6 +12,9 @@ import (
 // Filtered is why a packet is lost if only the node's security groups stop it.
 const Filtered = "no security group of the node allows the packet"
 
+// NotForwarded is why a packet is lost if it would arrive, but the node is stalled.
+const NotForwarded = "the node forwards nothing"
+
 // Deliver follows a packet to the address of a node or of a pod, or to the floating IP of a node.
 func (n *Network) Deliver(p Packet) Path {
 	if ip := find(n.FloatingIPs, func(ip *simulator.FloatingIPState) bool { return ip.Address == p.To && ip.PortID != "" }); ip != nil {
@@ -35,6 +38,9 @@ func (n *Network) Deliver(p Packet) Path {
 	}
 	if path.Lost == "" && !n.admits(port, p) {
 		path.Lost = Filtered
+	}
+	if path.Lost == "" && slices.Contains(n.Stalled, node.Name) {
+		path.Lost = NotForwarded
 	}
 	return path
 }
@@ -116,7 +122,7 @@ func (n *Network) healthy(from string, m simulator.MemberState, protocol v1.Prot
 		return false
 	}
 	node, s := n.nodeOf(port), find(n.Services, func(s *v1.Service) bool { return int(s.Spec.HealthCheckNodePort) == m.MonitorPort })
-	return node != nil && s != nil && n.HasPod(node.Name, s)
+	return node != nil && s != nil && n.HasPod(node.Name, s) && !slices.Contains(n.Stalled, node.Name)
 }
 
 // admits reports whether the port lets the packet in. Groups add up: one rule of any of them is enough.

@@ -34,6 +34,9 @@ type Network struct {
 	Networks    []simulator.NetworkState
 	// NoSecurityGroups is for a cloud without that API, where allowed CIDRs have no effect. Read does not set it.
 	NoSecurityGroups bool
+	// Stalled are the names of the nodes that forward nothing, because they hang or their network plugin does not run.
+	// Read does not set it.
+	Stalled []string
 }
 
 // Read returns the present state of a cloud, with a cluster in it.

@@ -72,6 +72,10 @@ func TestSend(t *testing.T) {
 		{"no security group of the node allows the packet", func(n *packet.Network, _ *packet.Packet) { n.Balancers[0].Provider = "ovn" }},
 		{"no port has the address", func(n *packet.Network, _ *packet.Packet) { n.Ports = nil }},
 		{"the address is not on a node", func(n *packet.Network, _ *packet.Packet) { n.Nodes = nil }},
+		{"the node forwards nothing", func(n *packet.Network, _ *packet.Packet) { n.Stalled = []string{"node"} }},
+		{"down", func(n *packet.Network, _ *packet.Packet) {
+			n.Balancers[0].Pools[0].Monitor, member(n).MonitorPort, n.Stalled = &simulator.MonitorState{}, 30000, []string{"node"}
+		}},
 		{"no Service has the NodePort", func(n *packet.Network, _ *packet.Packet) { n.Services = nil }},
 		{"the node has no pod of the Service", func(n *packet.Network, _ *packet.Packet) {
 			n.Services[0].Spec.ExternalTrafficPolicy, n.Pods = v1.ServiceExternalTrafficPolicyLocal, nil
