@@ -239,12 +239,12 @@ func (c *upkeepCluster) deleteServers(nodes ...*upkeepNode) {
 	}
 }
 
-// drainAndReboot reboots a node a minute after its cordon, and uncordons it 30 seconds after it is Ready again.
-func (c *upkeepCluster) drainAndReboot(n *upkeepNode) {
-	c.drainNodes(time.Minute, n)
-	c.hang(n)
+// drainAndReboot reboots nodes a minute after their cordon, and uncordons them 30 seconds after they are Ready again.
+func (c *upkeepCluster) drainAndReboot(nodes ...*upkeepNode) {
+	c.drainNodes(time.Minute, nodes...)
+	c.hang(nodes...)
 	c.wait(upkeepReboot)
-	c.revive(n)
+	c.revive(nodes...)
 	c.wait(30 * time.Second)
-	c.setCordons(false, n)
+	c.setCordons(false, nodes...)
 }

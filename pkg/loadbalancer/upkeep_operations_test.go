@@ -1,10 +1,13 @@
 package loadbalancer_test
 
 import (
+	"iter"
 	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/lists"
 )
 
 type upkeepKind int
@@ -108,11 +111,16 @@ func (c *upkeepCluster) swapGroup() {
 	c.drainAndDelete(3*time.Minute, old...)
 }
 
-// replaceAll drains each node as soon as its successor is Ready.
+// inTurn splits nodes into the steps of a rolling operation. A step has 5% of the cluster, and at least one node.
+func (c *upkeepCluster) inTurn(nodes []*upkeepNode) iter.Seq[[]*upkeepNode] {
+	return slices.Chunk(nodes, max(c.row.nodes/20, 1))
+}
+
+// replaceAll drains the nodes of each step as soon as their successors are Ready.
 func (c *upkeepCluster) replaceAll() {
-	for _, old := range c.workers() {
-		c.addGroup(1, old.zone)
-		c.drainAndDelete(time.Minute, old)
+	for old := range c.inTurn(c.workers()) {
+		c.addGroup(len(old), lists.Map(old, func(n *upkeepNode) string { return n.zone })...)
+		c.drainAndDelete(time.Minute, old...)
 	}
 }
 
@@ -161,8 +169,8 @@ func (c *upkeepCluster) rebootBesideSpotNodes() {
 	regular := c.addGroup(c.row.nodes-c.row.nodes/2, upkeepZones...)
 	c.createService()
 	c.addGroup(c.row.nodes/2, upkeepZones...)
-	for _, n := range regular {
-		c.drainAndReboot(n)
+	for some := range c.inTurn(regular) {
+		c.drainAndReboot(some...)
 	}
 	c.wait(5 * time.Minute)
 }

@@ -17,14 +17,20 @@ type upkeepRow struct {
 	ovn, local, monitor, allNodes bool
 }
 
-// upkeepRows returns the rows for these cluster sizes. The limit of members does not apply to the policy Local, and the
-// smallest cluster does not reach it, so they have only the row with the default limit.
+// hasLimit reports whether the default limit of members makes a difference. It does not apply to the policy Local, and
+// the smallest cluster does not reach it.
+func (r upkeepRow) hasLimit() bool { return !r.local && r.nodes > upkeepSizes[0] }
+
+// upkeepRows returns the rows for these cluster sizes.
 func upkeepRows(sizes ...int) (rows []upkeepRow) {
 	for i := range upkeepOperations {
 		for _, nodes := range sizes {
 			for bits := range 16 {
-				row := upkeepRow{&upkeepOperations[i], nodes, bits&4 != 0, bits&8 != 0, bits&2 != 0, bits&1 != 0}
-				if !row.allNodes || !row.local && nodes > upkeepSizes[0] {
+				row := upkeepRow{
+					operation: &upkeepOperations[i], nodes: nodes,
+					local: bits&8 != 0, ovn: bits&4 != 0, monitor: bits&2 != 0, allNodes: bits&1 != 0,
+				}
+				if !row.allNodes || row.hasLimit() {
 					rows = append(rows, row)
 				}
 			}
@@ -75,7 +81,7 @@ func (r upkeepResult) String() string {
 // periodic checks can shift a write by a second or two, or combine two writes, so small differences do not count. Any
 // difference from zero does.
 func (r upkeepResult) exceeds(other upkeepResult) bool {
-	larger := func(a, b, slack int) bool { return a > b && (b == 0 || a > b+max(slack, b/10)) }
+	larger := func(a, b, slack int) bool { return a > b && (b == 0 || a > b+slack) }
 	return larger(r.lost, other.lost, 5) || larger(r.cut, other.cut, 1) || larger(r.outage, other.outage, 2) ||
 		larger(r.late, other.late, 2) || larger(r.writes, other.writes, 1)
 }
@@ -102,6 +108,15 @@ func readUpkeepTable(t *testing.T, path string) upkeepTable {
 		table[name] = r
 	}
 	return table
+}
+
+func (table upkeepTable) resultOf(t *testing.T, row upkeepRow) upkeepResult {
+	t.Helper()
+	result, found := table[row.String()]
+	if !found {
+		t.Errorf("no result is recorded for %s", row)
+	}
+	return result
 }
 
 func (table upkeepTable) write(t *testing.T, path string) {

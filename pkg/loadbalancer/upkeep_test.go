@@ -26,7 +26,12 @@ import (
 
 var updateUpkeep = flag.Bool("update", false, "record the results of the Upkeep tests in "+upkeepGolden)
 
-const upkeepGolden = "testdata/upkeep.txt"
+const (
+	upkeepGolden = "testdata/upkeep.txt"
+	// upkeepBaseline has the results of release 0.9.0. After a change of the model, copy these tests and their testdata
+	// into a checkout of that release, run them with -update, and take the golden table from there.
+	upkeepBaseline = "testdata/upkeep-0.9.0.txt"
+)
 
 var upkeepPace = simulator.LoadBalancerPace{
 	Create: 20 * time.Second, Update: 2 * time.Second, Delete: 5 * time.Second, Parts: 5 * time.Second, Member: time.Second,
@@ -44,7 +49,7 @@ func TestUpkeep_LargeCluster(t *testing.T) {
 
 func checkUpkeep(t *testing.T, rows []upkeepRow) {
 	klog.SetLogger(logr.Discard()) // -v shows the figures, which the log would bury
-	golden := readUpkeepTable(t, upkeepGolden)
+	golden, old := readUpkeepTable(t, upkeepGolden), readUpkeepTable(t, upkeepBaseline)
 	for _, row := range rows {
 		t.Run(row.String(), func(t *testing.T) {
 			got := measureUpkeep(t, row)
@@ -54,6 +59,7 @@ func checkUpkeep(t *testing.T, rows []upkeepRow) {
 			} else if !found || got.exceeds(want) || want.exceeds(got) {
 				t.Errorf("got %s; want %s; if the change is intended, run with -update", got, want)
 			}
+			checkUpkeepTargets(t, row, got, old)
 		})
 	}
 	if *updateUpkeep {
