@@ -55,11 +55,11 @@ func TestOVN_JoinCost(t *testing.T) {
 // joinCost counts all calls from the moment that the 30th node joins five Services of two
 // ports until the product is quiet. How many polls and periodic reads fall into that time depends on how
 // fast Octavia is, so they are reported and not limited. The same holds for writes that its project lock refuses.
-// write is the call that has to add the node.
+// write is the call that has to add the node. The pools have no limit, so that each of them takes it.
 func joinCost(t *testing.T, c *packets.Cloud, keys, write string) {
 	const nodes, services, budget = 30, 5, 35
 	between := counted(t, c)
-	l := &lab{suite: newSuiteWith(t, c, keys, packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
+	l := &lab{suite: newSuiteWith(t, c, keys+"\nmax-member-nodes=0", packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
 	l.Lead()
 	l.JoinAll(1, nodes-1)
 	l.Settled(settleTime)

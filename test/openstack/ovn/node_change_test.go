@@ -22,6 +22,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
+	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/packets"
 	"underlay/test/internal/proxy"
 )
@@ -33,7 +34,7 @@ func TestOVN_NodeChangeCost(t *testing.T) {
 	c := openCloud(t)
 	between := counted(t, c)
 	l := &lab{suite: newSuiteWith(t, c, "lb-provider=ovn\nsubnet-id="+c.Net.SubnetID, packets.PodsCIDR), t: t, proxies: map[int32]bool{}}
-	m := &nodeChanges{lab: l, between: between}
+	m := &nodeChanges{lab: l, between: between, kubelets: map[int]*kube.HollowNode{}}
 	for n := 1; n <= 12; n++ {
 		m.register(n)
 	}
@@ -61,20 +62,28 @@ func TestOVN_NodeChangeCost(t *testing.T) {
 // nodeChanges creates and deletes Nodes without servers, which the provider does not need.
 type nodeChanges struct {
 	*lab
-	between *proxy.Proxy
+	between  *proxy.Proxy
+	kubelets map[int]*kube.HollowNode
 }
 
 func (m *nodeChanges) register(n int) *corev1.Node {
 	address := packets.NodesCIDR.Addr().As4()
 	address[3] = byte(100 + n)
-	return kubetest.Create(m.t, m.Client.CoreV1().Nodes(), &corev1.Node{
+	node := kubetest.Create(m.t, m.Client.CoreV1().Nodes(), &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: "node-" + strconv.Itoa(n)},
 		Spec:       corev1.NodeSpec{ProviderID: "openstack:///" + string(uuid.NewUUID())},
 		Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: netip.AddrFrom4(address).String()}}},
 	})
+	// Only a node that is Ready becomes a member, and it stays Ready only with heartbeats.
+	kubelet, err := kube.JoinNode(m.t.Context(), m.Client, kube.NodeSpec{Name: node.Name, Heartbeat: 20 * time.Second})
+	must(m.t, err)
+	m.t.Cleanup(kubelet.Stop)
+	m.kubelets[n] = kubelet
+	return node
 }
 
 func (m *nodeChanges) unregister(n int) *corev1.Node {
+	m.kubelets[n].Stop()
 	node := m.node(m.t, "node-"+strconv.Itoa(n))
 	must(m.t, m.Client.CoreV1().Nodes().Delete(m.t.Context(), node.Name, metav1.DeleteOptions{}))
 	return node
