@@ -6,6 +6,7 @@
 package packets
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"os"
@@ -42,6 +43,8 @@ type Cloud struct {
 	Conf     string // what cloud.conf has at its end
 	// Addresses are those that servers get, by their names; Neutron chooses the others.
 	Addresses map[string]string
+	// NodeGrace is how long the nodes of NewWorld can be silent before they are NotReady. The default is two minutes.
+	NodeGrace time.Duration
 	// Hosts is nil but on a cloud with Neutron's own agents.
 	Hosts *hosts.Hosts
 }
@@ -100,7 +103,7 @@ func (c *Cloud) NewWorld(t *testing.T, pods ...netip.Prefix) *testcluster.World 
 	}
 	return testcluster.New(t, top, sandbox.Options{
 		Binaries: binaries, Controller: controller, OpenStack: c, ClusterCIDRs: pods,
-		NodeGrace: 2 * time.Minute, Heartbeat: 20 * time.Second,
+		NodeGrace: cmp.Or(c.NodeGrace, 2*time.Minute), Heartbeat: 20 * time.Second,
 	})
 }
 

@@ -4,6 +4,7 @@ package ovn_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -24,7 +25,7 @@ import (
 // backend answers HTTP at an address with the host's name, until the test ends. It keeps connections
 // open, and takes a header of the PROXY protocol's first version, whose client it adds to the answer.
 // A request for /only/NAME gets 202 from the host of that name, and 404 from the others.
-func backend(t *testing.T, h packets.Host, address string, healthy func() bool) {
+func backend(t *testing.T, h packets.Host, address string, healthy func() bool) net.Addr {
 	t.Helper()
 	var listener net.Listener
 	if err := h.Within(func() (err error) {
@@ -61,6 +62,7 @@ func backend(t *testing.T, h packets.Host, address string, healthy func() bool) 
 			go serve(conn)
 		}
 	}()
+	return listener.Addr()
 }
 
 // client sends requests from a host to an address and port.
@@ -71,6 +73,8 @@ type client struct {
 	from netip.Addr
 	// serverName makes it speak TLS. The answer is then the common name of the certificate.
 	serverName string
+	// timeout replaces requestTime, unless it is zero.
+	timeout time.Duration
 }
 
 // client is one outside, of a port of a Service, once that has an address.
@@ -87,7 +91,8 @@ const failed = "no answer"
 
 // connect opens a connection, and returns what sends a request over it.
 func (c client) connect() (request func() string, hangUp func()) {
-	dialer := net.Dialer{Timeout: requestTime}
+	timeout := cmp.Or(c.timeout, requestTime)
+	dialer := net.Dialer{Timeout: timeout}
 	if c.from.IsValid() {
 		dialer.LocalAddr = &net.TCPAddr{IP: c.from.AsSlice()}
 	}
@@ -103,7 +108,7 @@ func (c client) connect() (request func() string, hangUp func()) {
 	}
 	in := bufio.NewReader(conn)
 	return func() string {
-		_ = conn.SetDeadline(time.Now().Add(requestTime))
+		_ = conn.SetDeadline(time.Now().Add(timeout))
 		_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: test\r\n\r\n") // reading fails too then
 		response, err := http.ReadResponse(in, nil)
 		if err != nil {
