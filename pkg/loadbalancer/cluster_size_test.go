@@ -135,8 +135,8 @@ func (c *sizedCluster) checkPools() {
 	}
 	for _, b := range c.cloud.LoadBalancers() {
 		for _, pool := range b.Pools {
-			if c.bounded() && len(pool.Members) != *sizeLimit {
-				c.t.Errorf("%s has %d members, want %d", pool.Name, len(pool.Members), *sizeLimit)
+			if size := len(pool.Members); c.bounded() && (size < *sizeLimit || size > 2**sizeLimit) {
+				c.t.Errorf("%s has %d members, want %d and at most as many again", pool.Name, len(pool.Members), *sizeLimit)
 			}
 			for _, m := range pool.Members {
 				if !exists[m.Address] || m.Weight == 0 {
@@ -208,10 +208,10 @@ func TestClusterSize_ReplaceNodes(t *testing.T) {
 					c.replace(how, old)
 					c.checkPools()
 					t.Logf("%d of %d nodes replaced under %d Services, limit %d: %s", len(old), c.nodes, *sizeServices, *sizeLimit, c.cost)
-					// A place takes one write to drain its member and add the substitute, and one to remove the member.
-					// A fifth more allows for places that change twice.
+					// A member takes one write to drain it and add a substitute, and one to remove it. The sample of new
+					// nodes and the places that change twice add up to three fifths.
 					places := 2 * *sizeServices * *sizeLimit
-					if most := 2 * places * 6 / 5; c.bounded() && *sizeProvider == "amphora" && c.cost.writes > most {
+					if most := 2 * places * 8 / 5; c.bounded() && *sizeProvider == "amphora" && c.cost.writes > most {
 						t.Errorf("got %d writes, want at most %d", c.cost.writes, most)
 					}
 				})
@@ -226,8 +226,10 @@ func TestClusterSize_NodeJoins(t *testing.T) {
 		c.serveAll()
 		c.boot(c.nodes)
 		t.Logf("a node joins %d nodes under %d Services, limit %d: %s", c.nodes, *sizeServices, *sizeLimit, c.cost)
-		if c.bounded() && c.cost.writes > 0 {
-			t.Errorf("got %d writes, want none", c.cost.writes)
+		// The node joins the pools in whose sample it is. A factor of three allows for chance.
+		pools := 2 * *sizeServices
+		if most := max(3*pools*(*sizeLimit/2)/c.nodes, 2); c.bounded() && c.cost.writes > most {
+			t.Errorf("got %d writes, want at most %d", c.cost.writes, most)
 		}
 	})
 }
