@@ -51,6 +51,16 @@ func (t *nodeSearchTimer) elapsed(pools []*tree.Pool, withoutPods bool) time.Dur
 	return time.Since(t.since)
 }
 
+// recordHealth stores and returns health without the new members that pass, unless the checks are conclusive by now.
+func (t *nodeSearchTimer) recordHealth(health map[string]int, conclusive bool) map[string]int {
+	if conclusive {
+		t.added = nil
+	}
+	maps.DeleteFunc(health, func(address string, passed int) bool { return passed > 0 && t.added.Has(address) })
+	t.health = health
+	return health
+}
+
 // decideNodeSearch returns the next action of the search. If the health checks are not conclusive yet, it also returns how
 // long to wait. It makes no API call for a healthy load balancer.
 func (c *Controller) decideNodeSearch(ctx context.Context, timer *nodeSearchTimer, observed *observation, facts spec.Facts) (search spec.NodeSearch, wait time.Duration) {
@@ -85,11 +95,8 @@ func (c *Controller) decideNodeSearch(ctx context.Context, timer *nodeSearchTime
 		search.Failing = err != nil || len(search.NodesWithPods) > 0 // without the permission, assume that there are pods
 	}
 	detection := slices.Max(lists.Map(pools, func(pool *tree.Pool) time.Duration { return pool.Monitor.Detection() }))
-	if wait = detection + heartbeatPeriod - timer.elapsed(pools, noneHealthy && !search.Failing); wait <= 0 {
-		timer.added = nil
-	}
-	maps.DeleteFunc(search.Health, func(address string, passed int) bool { return passed > 0 && timer.added.Has(address) })
-	timer.health = search.Health
+	wait = detection + heartbeatPeriod - timer.elapsed(pools, noneHealthy && !search.Failing)
+	search.Health = timer.recordHealth(search.Health, wait <= 0)
 	switch {
 	case !search.Failing && !onTrial:
 	case wait > 0:
