@@ -24,8 +24,7 @@ type backend struct {
 	subnet string
 	// port is the node's Neutron port that has the address, or nil if it is not visible.
 	port *neutron.Port
-	// role says whether the backend is a member, and whether it gets new connections. Until chooseMemberNodes has run, all
-	// backends are members.
+	// role is the backend's part in the pools. Until chooseMemberNodes has run, all backends are members.
 	role subset.Role
 	// onTrial is true if the search for nodes that pass the health checks has added the member.
 	onTrial bool

@@ -52,7 +52,7 @@ type Status struct {
 // Usable reports whether the node can forward connections and is not about to leave.
 func (s Status) Usable() bool { return s.Condition == Working && s.Departure == Staying }
 
-// Condition says whether a node can forward traffic. A lower value is better.
+// Condition describes a node's ability to forward traffic. A lower value is better.
 type Condition int
 
 const (
@@ -68,7 +68,7 @@ const (
 	Down
 )
 
-// Departure says whether a node is about to leave. A lower value is better.
+// Departure describes how certain it is that a node will leave. A lower value is better.
 type Departure int
 
 const (
