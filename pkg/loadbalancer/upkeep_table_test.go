@@ -77,13 +77,20 @@ func (r upkeepResult) String() string {
 	return fmt.Sprintf("lost %d, cut %d, outage %d, late %d, writes %d", r.lost, r.cut, r.outage, r.late, r.writes)
 }
 
-// exceeds reports whether a column is clearly larger than in another result. The order of goroutines and the phase of
-// periodic checks can shift a write by a second or two, or combine two writes, so small differences do not count. Any
-// difference from zero does.
-func (r upkeepResult) exceeds(other upkeepResult) bool {
+// The order of goroutines and the phase of periodic checks can shift a write by a second or two, or combine writes.
+var (
+	// upkeepGoldenSlack allows for that in any row. When many Nodes are deleted at once, ovn removes them in varying groups.
+	upkeepGoldenSlack = upkeepResult{lost: 20, cut: 1, outage: 2, late: 2, writes: 4}
+	// upkeepLocalSlack allows for it in the rows with the policy Local, which vary less.
+	upkeepLocalSlack = upkeepResult{lost: 5, cut: 1, outage: 2, late: 2}
+)
+
+// exceeds reports whether a column is larger than in another result by more than its slack. Any difference from zero counts.
+func (r upkeepResult) exceeds(other, slack upkeepResult) bool {
 	larger := func(a, b, slack int) bool { return a > b && (b == 0 || a > b+slack) }
-	return larger(r.lost, other.lost, 5) || larger(r.cut, other.cut, 1) || larger(r.outage, other.outage, 2) ||
-		larger(r.late, other.late, 2) || larger(r.writes, other.writes, 1)
+	return larger(r.lost, other.lost, slack.lost) || larger(r.cut, other.cut, slack.cut) ||
+		larger(r.outage, other.outage, slack.outage) || larger(r.late, other.late, slack.late) ||
+		larger(r.writes, other.writes, slack.writes)
 }
 
 // upkeepTable has the results by the names of their rows.

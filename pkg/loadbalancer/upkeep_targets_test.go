@@ -15,7 +15,7 @@ func checkUpkeepTargets(t *testing.T, row upkeepRow, got upkeepResult, old upkee
 	if row.local {
 		// A write is not a loss, so only the other columns are compared.
 		before := old.resultOf(t, row)
-		if before.writes = got.writes; got.exceeds(before) {
+		if before.writes = got.writes; got.exceeds(before, upkeepLocalSlack) {
 			t.Errorf("got %s; want no more than in 0.9.0: %s", got, old.resultOf(t, row))
 		}
 		return

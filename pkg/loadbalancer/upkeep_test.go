@@ -56,7 +56,7 @@ func checkUpkeep(t *testing.T, rows []upkeepRow) {
 			t.Log(got)
 			if want, found := golden[row.String()]; *updateUpkeep {
 				golden[row.String()] = got
-			} else if !found || got.exceeds(want) || want.exceeds(got) {
+			} else if !found || got.exceeds(want, upkeepGoldenSlack) || want.exceeds(got, upkeepGoldenSlack) {
 				t.Errorf("got %s; want %s; if the change is intended, run with -update", got, want)
 			}
 			checkUpkeepTargets(t, row, got, old)
