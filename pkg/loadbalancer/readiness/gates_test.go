@@ -194,7 +194,7 @@ func TestGate_OpensWithoutServices(t *testing.T) {
 
 func TestGate_RetriesSoonerForService(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		c.client.PrependReactor(forbid("list"))
+		c.forbid("list")
 		time.Sleep(time.Minute)
 		if got := len(c.client.Actions()); got != 1 {
 			c.t.Errorf("without a Service: got %d requests in a minute, want 1", got)
@@ -217,7 +217,7 @@ func forbid(verb string) (string, string, kubetesting.ReactionFunc) {
 func TestGateWithoutRights(t *testing.T) {
 	t.Run("to read", func(t *testing.T) {
 		inCluster(t, func(c *cluster) {
-			c.client.PrependReactor(forbid("list"))
+			c.forbid("list")
 			c.addPod()
 			if c.watch() {
 				t.Error("the pod is ready, and nobody can know")
@@ -227,7 +227,7 @@ func TestGateWithoutRights(t *testing.T) {
 	})
 	t.Run("to write", func(t *testing.T) {
 		inCluster(t, func(c *cluster) {
-			c.client.PrependReactor(forbid("patch"))
+			c.forbid("patch")
 			c.members["web"] = []tree.Member{{Target: tree.Target{Address: "10.244.0.2", Port: 8080}}}
 			c.addPod()
 			c.want("it is a member", time.Minute, "")
@@ -254,4 +254,11 @@ func TestNoGates(t *testing.T) {
 	var none *Gates
 	none.Synced("shop", "web", nil)
 	none.Run(t.Context())
+}
+
+// forbid refuses the verb on pods. The fake client does not lock its reactors, and the controller is already running.
+func (c *cluster) forbid(verb string) {
+	c.client.Lock()
+	defer c.client.Unlock()
+	c.client.PrependReactor(forbid(verb))
 }
