@@ -1,56 +1,68 @@
 package config
 
-import "strings"
+import (
+	"math/bits"
+	"slices"
+	"strings"
+)
 
 // Nearest returns the candidate that is most similar to name, or "" if none is.
 func Nearest(name string, candidates []string) string {
+	return nearestWithin(name, candidates, max(2, (len(name)+2)/3))
+}
+
+// Misspelled returns the candidate that differs from name by at most two edits, or "".
+func Misspelled(name string, candidates []string) string { return nearestWithin(name, candidates, 2) }
+
+func nearestWithin(name string, candidates []string, edits int) (best string) {
 	if len(name) > maxExcerpt { // too long to be a typo
 		return ""
 	}
-	best, bestDistance := "", max(2, (len(name)+2)/3)+1
+	name = strings.ToLower(name)
 	for _, c := range candidates {
-		d := distance(strings.ToLower(name), strings.ToLower(c))
-		if d < bestDistance && d < len(c) {
-			best, bestDistance = c, d
+		if d := distance(name, strings.ToLower(c), edits); d <= edits && d < len(c) {
+			best, edits = c, d-1
 		}
 	}
 	return best
 }
 
-// Misspelled returns the candidate that differs from name by at most two edits, or "".
-func Misspelled(name string, candidates []string) string {
-	if near := Nearest(name, candidates); near != "" && distance(strings.ToLower(name), strings.ToLower(near)) <= 2 {
-		return near
+// distance counts the insertions, deletions, substitutions and swaps of neighbours that turn a into b (optimal string
+// alignment). If the count exceeds limit, the result may be any number above limit.
+func distance(a, b string, limit int) int {
+	// An edit changes the length by at most one, and removes at most one letter.
+	if max(len(a)-len(b), len(b)-len(a)) > limit || bits.OnesCount32(letterSet(a)&^letterSet(b)) > limit {
+		return limit + 1
 	}
-	return ""
-}
-
-// distance counts the insertions, deletions, substitutions and swaps of
-// neighbours that turn a into b (optimal string alignment).
-func distance(a, b string) int {
-	s, t := []rune(a), []rune(b)
-	rows := make([][]int, len(s)+1)
-	for i := range rows {
-		rows[i] = make([]int, len(t)+1)
-		rows[i][0] = i
+	width := len(b) + 1
+	rows := slices.Grow(make([]int, 0, 3*maxNameLength), 3*width)[:3*width]
+	older, previous, row := rows[:width], rows[width:2*width], rows[2*width:]
+	for j := range row {
+		row[j] = j
 	}
-	for j := range rows[0] {
-		rows[0][j] = j
-	}
-	for i := 1; i <= len(s); i++ {
-		for j := 1; j <= len(t); j++ {
+	for i := 1; i <= len(a); i++ {
+		older, previous, row = previous, row, older
+		row[0] = i
+		for j := 1; j <= len(b); j++ {
 			cost := 1
-			if s[i-1] == t[j-1] {
+			if a[i-1] == b[j-1] {
 				cost = 0
 			}
-			d := min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+cost)
-			if i > 1 && j > 1 && s[i-1] == t[j-2] && s[i-2] == t[j-1] {
-				d = min(d, rows[i-2][j-2]+1)
+			row[j] = min(previous[j]+1, row[j-1]+1, previous[j-1]+cost)
+			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+				row[j] = min(row[j], older[j-2]+1)
 			}
-			rows[i][j] = d
 		}
 	}
-	return rows[len(s)][len(t)]
+	return row[len(b)]
+}
+
+// letterSet has one bit set for each letter in text. Other characters share the bits.
+func letterSet(text string) (set uint32) {
+	for i := range len(text) {
+		set |= 1 << (text[i] % 32)
+	}
+	return set
 }
 
 // suggest returns the key that name probably means: a synonym or a similar name, or "".

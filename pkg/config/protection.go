@@ -23,6 +23,10 @@ type IgnoredProtection struct {
 	// Key is the key with its section, as in `[LoadBalancerClass "private"] internal-lb`.
 	Key   string
 	Meant Protection
+	// Class is the load balancer class that has the key, or "" if the key may be meant for all Services.
+	Class string
+	// Advice says how to correct the line.
+	Advice string
 }
 
 // protectiveKeys are the keys of [LoadBalancer] that request a protection.
@@ -44,7 +48,7 @@ func MeantProtection(name, value string) Protection {
 	case IsOff(value), words.Have("passthrough"):
 		return ""
 	case words.meanSourceRanges():
-		if slices.Contains(strings.Split(strings.ReplaceAll(value, " ", ""), ","), "0.0.0.0/0") {
+		if ListsAllClients(value) {
 			return ""
 		}
 		return SourceRanges
@@ -59,6 +63,18 @@ func MeantProtection(name, value string) Protection {
 // IsOff reports whether a value turns a setting off.
 func IsOff(value string) bool {
 	return slices.Contains([]string{"", "false", "no", "off", "0", "none", "disabled"}, strings.ToLower(strings.TrimSpace(value)))
+}
+
+// ListsAllClients reports whether a list of CIDRs, separated by commas, includes all IPv4 addresses.
+func ListsAllClients(value string) bool {
+	return slices.Contains(strings.Fields(strings.ReplaceAll(value, ",", " ")), "0.0.0.0/0")
+}
+
+// IsInternalSwitch reports whether a setting that may mean Internal is about the load balancer as a whole. That is false
+// for a name such as internal-ip or private-net-name, whose value is an address or a name.
+func IsInternalSwitch(name, value string) bool {
+	words, switches := SplitName(name), []string{"true", "yes", "on", "1", "enabled", "false", "internal", "private"}
+	return len(words) == 1 || words[len(words)-1:].Have("lb", "balancer") || slices.Contains(switches, strings.ToLower(strings.TrimSpace(value)))
 }
 
 // NameWords are the words of a key's name, in lower case.
@@ -86,7 +102,7 @@ func (w NameWords) Have(terms ...string) bool {
 }
 
 // isTypo reports whether word differs from term by one edit. "interval" is a word of its own.
-func isTypo(word, term string) bool { return word != "interval" && distance(word, term) == 1 }
+func isTypo(word, term string) bool { return word != "interval" && distance(word, term, 1) == 1 }
 
 func (w NameWords) meanInternal(value string) bool {
 	switch {
@@ -137,14 +153,47 @@ func (s ignoredSetting) meantProtection() Protection {
 	}
 	meant, intended := MeantProtection(s.name, value), intendedKey(s.name)
 	switch {
+	case meant == Internal && !IsInternalSwitch(s.name, value):
+		return ""
 	case protectiveKeys[intended] != "" && !IsOff(value):
 		return protectiveKeys[intended]
-	case s.bare, strings.EqualFold(intended, hyphens(s.name)): // a bare word may be a piece of a secret
+	case s.bare, intended != "": // a bare word may be a piece of a secret
 		return ""
-	case meant == TLS && (intended != "" || !strings.HasPrefix(strings.ToLower(s.section), "load")):
+	case meant == SourceRanges && SplitName(s.name).Have("cluster", "pod", "pods", "route", "routes"):
+		return "" // it is about pod routes
+	case meant == TLS && !strings.HasPrefix(strings.ToLower(s.section), "load"):
 		return "" // it is about the connection to OpenStack
 	}
 	return meant
+}
+
+// class returns the name of the load balancer class that has the line, or "".
+func (s ignoredSetting) class() string {
+	if Misspelled(s.section, []string{loadBalancerClassSection.Name}) == "" {
+		return ""
+	}
+	return s.subsection
+}
+
+// advice says how to correct a line that may request the protection. It never suggests internal-lb, which would release
+// the floating IPs of all Services. For a line in a class, it suggests no key that applies outside the class.
+func (s ignoredSetting) advice(meant Protection) string {
+	key, then := intendedKey(s.name), " in each Service that needs it, and then remove the line"
+	if s.class() != "" {
+		then = " in each Service of the class, and then remove the line"
+	}
+	switch {
+	case meant == Internal:
+		return `set the annotation service.beta.kubernetes.io/openstack-internal-load-balancer: "true"` + then
+	case meant == SourceRanges:
+		return "set spec.loadBalancerSourceRanges" + then
+	case protectiveKeys[key] == meant && s.class() == "":
+		return "set " + key + " in [LoadBalancer] instead, or remove the line"
+	case protectiveKeys[key] == TLS:
+		return "set the annotation loadbalancer.openstack.org/" + key + then
+	default:
+		return "remove the line"
+	}
 }
 
 // checkIgnoredProtections reports the ignored lines that may request a protection, and lists them in the configuration.
@@ -158,23 +207,19 @@ func (r *reader) checkIgnoredProtections() {
 			continue
 		}
 		r.report.Problems = slices.DeleteFunc(r.report.Problems, func(p Problem) bool { return p.Line == s.number && p.File == r.name && p.Severity == Warning })
+		held := "no new public Service"
+		if s.class() != "" {
+			held += " of this class"
+		}
 		r.add(Problem{
 			Severity: Error, Kind: ProtectionIgnored, Line: s.number, Section: s.section, Subsection: s.subsection, Key: s.name, Excerpt: s.excerpt(nil),
-			Message: "the line has no effect, but may be meant to protect load balancers, so no new public Service is served",
-			Advice:  meant.ConfigAdvice(),
+			Message: "the line has no effect, but may be meant to protect load balancers, so " + held + " is served",
+			Advice:  s.advice(meant),
 		})
-		conf.IgnoredProtections = append(conf.IgnoredProtections, IgnoredProtection{Key: header(clip(s.section), clip(s.subsection)) + " " + clip(s.name), Meant: meant})
+		conf.IgnoredProtections = append(conf.IgnoredProtections, IgnoredProtection{
+			Key: header(clip(s.section), clip(s.subsection)) + " " + clip(s.name), Meant: meant, Class: s.class(), Advice: s.advice(meant),
+		})
 	}
-}
-
-// ConfigAdvice says how to correct a line of cloud.conf that may request the protection.
-func (p Protection) ConfigAdvice() string {
-	for key, protection := range protectiveKeys {
-		if protection == p {
-			return "set " + key + " in [LoadBalancer] instead, or remove the line"
-		}
-	}
-	return "remove the line, and set spec.loadBalancerSourceRanges in each Service"
 }
 
 // intendedKey returns the key of any section that an ignored name probably means, or "".

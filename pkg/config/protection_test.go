@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"strings"
 	"testing"
 
 	"underlay/pkg/config"
@@ -36,6 +37,11 @@ func TestIgnoredProtections(t *testing.T) {
 		"[Global]\ncert-fle=/etc/a\nssl-verify=true":         "",
 		"[Global]\nendpoint-type=internal\nunrestricted=yes": "",
 		"[Global]\ninternalSecret":                           "",
+		"[Networking]\nprivate-net-name=n":                   "",
+		"[LoadBalancer]\ninternal-ip=10.0.0.1":               "",
+		"[Route]\nallow-cluster-cidrs=true":                  "",
+		"[Route]\nallowed-pod-cidrs=10.244.0.0/16":           "",
+		"[LoadBalancer]\ninternal=ture":                      config.Internal,
 		"[Manila]\nprivate=true":                             "",
 	} {
 		conf, report := read(sound + lines + "\n")
@@ -60,5 +66,38 @@ func TestIgnoredProtections_EditIsNotFatal(t *testing.T) {
 	}
 	if edit := ignoring.EditSince(reading(""), config.Controller); len(edit.Errors) > 0 || len(edit.Warnings) != 1 {
 		t.Errorf("after the line was added: got %+v, want one warning", edit)
+	}
+}
+
+func TestIgnoredProtections_Reach(t *testing.T) {
+	for lines, want := range map[string]string{
+		"[LoadBalancerClass \"private\"]\ninternal-lb=true": "private",
+		"[LoadBalancerClas \"private\"]\ninternal-lb=true":  "private",
+		"[LoadBalancerClass]\ninternal-lb=true":             "",
+		"[LoadBalancer \"private\"]\ninternal-lb=true":      "",
+	} {
+		if conf, _ := read(sound + lines + "\n"); conf.LoadBalancer.IgnoredProtections[0].Class != want {
+			t.Errorf("%q: got %+v, want the class %q", lines, conf.LoadBalancer.IgnoredProtections, want)
+		}
+	}
+}
+
+func TestIgnoredProtections_AdviceHasSameMeaningAndReach(t *testing.T) {
+	const class = "[LoadBalancerClass \"private\"]\n"
+	for lines, want := range map[string]string{
+		class + "internal-lb=true":                      "/openstack-internal-load-balancer",
+		class + "default-tls-container-ref=https://a/b": "/default-tls-container-ref",
+		class + "restrict=all":                          "",
+		class + "create-monitor=true":                   "",
+		"[Global]\ninternal-lb=true":                    "/openstack-internal-load-balancer",
+		"[LoadBalancer]\ninternal-ip=10.0.0.1":          "",
+		"[LoadBalancer]\npool-enable-tls=true":          "",
+		"[Route]\nallow-cluster-cidrs=true":             "allow-cluster-cidr",
+	} {
+		_, report := read(sound + lines + "\n")
+		advice := report.Problems[len(report.Problems)-1].Advice
+		if !strings.Contains(advice, want) || strings.Contains(advice, "internal-lb") || strings.Contains(advice, "[LoadBalancer]") {
+			t.Errorf("%q: got the advice %q, want %q and no key for all Services", lines, advice, want)
+		}
 	}
 }

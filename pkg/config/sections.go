@@ -264,6 +264,9 @@ func (r *reader) unknownKey(b *block, s statement) {
 		Message: "there is no such key, so the line is ignored", Advice: "remove the line", Excerpt: s.excerpt(nil)}
 	meant, home := b.section.suggest(s.name), sectionWithKey(b.section, hyphens(s.name))
 	switch {
+	case meant == "internal-lb" && !IsInternalSwitch(s.name, s.value): // a similar name with another meaning
+	case home == loadBalancerSection.Name && b.section.Name == loadBalancerClassSection.Name:
+		p.Advice = "a class has no such setting; remove the line, and annotate the Services of the class instead"
 	case home != "" && b.section.Synonyms[strings.ToLower(s.name)] == "":
 		p.Advice = fmt.Sprintf("%s belongs in [%s]", hyphens(s.name), home)
 	case meant != "":

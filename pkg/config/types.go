@@ -109,7 +109,7 @@ type LoadBalancer struct {
 	// Restrict has values of Restriction, or "all". Use Restricts to read it.
 	Restrict []string
 	// IgnoredProtections are the keys without effect that may request a protection. No new public Service is served
-	// while there is one.
+	// while one applies to it.
 	IgnoredProtections []IgnoredProtection
 	// WrittenDefaults are the keys for pools and monitors that the file sets to their default. Use Names to read it.
 	WrittenDefaults []string

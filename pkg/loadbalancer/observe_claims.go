@@ -71,7 +71,7 @@ func (observed *observation) setDepartingServices() {
 // readAssignmentInput lists the project's cloud resources, so that assign.Of can decide which belong to the Service.
 func (c *Controller) readAssignmentInput(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
 	in = &assign.Input{
-		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes,
+		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes, Settings: kube.Settings,
 		Services: kube.services, Nodes: kube.Nodes, Trees: map[string]*tree.Balancer{}, Index: &c.addressConflicts.index, Now: time.Now(),
 	}
 	in.Balancers, err = c.inventory.Balancers(ctx, kube.since, kube.Cluster.Tag(), spec.BalancerID(kube.Service))

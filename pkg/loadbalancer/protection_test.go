@@ -41,7 +41,8 @@ var missingProtections = map[string]struct {
 		w.openNodePorts("10.200.0.0/16")
 		w.change("web", fromOffice)
 	}, "allows 10.200.0.0/16"},
-	"a misspelled annotation": {nil, func(w *fixture) { w.change("web", annotate("internal", "true")) }, "loadbalancer.openstack.org/internal"},
+	"a misspelled annotation":       {nil, func(w *fixture) { w.change("web", annotate("internal", "true")) }, "loadbalancer.openstack.org/internal"},
+	"another provider's annotation": {nil, func(w *fixture) { w.change("web", withKey(internalOnAWS, "true")) }, internalOnAWS},
 }
 
 func TestProtection_OnlyServingPortsAreRepaired(t *testing.T) {
@@ -187,6 +188,8 @@ func TestProtection_MigratedServiceKeepsServing(t *testing.T) {
 		"a misspelled annotation": annotate("internal", "true"),
 		"misspelled ranges":       annotate("source-ranges", "192.0.2.0/24"),
 		"a misspelled secret":     annotate("tls-secret", "web"),
+		"internal elsewhere":      withKey(internalOnAWS, "true"),
+		"ranges elsewhere":        withKey("service.beta.kubernetes.io/ovh-loadbalancer-allowed-sources", "192.0.2.0/24"),
 	} {
 		for _, annotated := range []bool{true, false} {
 			t.Run(name, func(t *testing.T) {

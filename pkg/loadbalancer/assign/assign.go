@@ -56,6 +56,9 @@ type Input struct {
 	// NeedsProof returns true.
 	Ports   []neutron.Port
 	Subnets []neutron.Subnet
+	// Settings is the value that the controller last wrote to the load-balancer-settings annotation of the Service that is
+	// passed to Of, or "".
+	Settings string
 	// Index caches lookups between calls. If it is nil, each call indexes all lists again.
 	Index *Index
 	// Now is the time of the observation.
@@ -222,6 +225,7 @@ func Of(in *Input, service *v1.Service, cleaningUp bool) Grant {
 	a.assigned.Input = in
 	a.assigned.Claims.To = map[string]tree.Claim{}
 
+	a.decideIfInternal()
 	a.hideInactiveBalancers()
 	a.recoverPublishedAddress()
 	a.chooseBalancer()
@@ -237,6 +241,16 @@ func Of(in *Input, service *v1.Service, cleaningUp bool) Grant {
 	a.assignSecurityGroups()
 	a.addSharingServices()
 	return a.assigned
+}
+
+// decideIfInternal handles a Service whose load-balancer-settings annotation has been erased while an unknown key may mean
+// that it is internal. The assignment and the desired state must agree on that, or a shared load balancer's floating IP
+// would expose the Service.
+func (a *assigner) decideIfInternal() {
+	if a.claim.Undecided && a.Settings != "" {
+		a.claim.Internal = spec.ClaimOf(spec.Input{Service: a.service, Config: a.Config, Classes: a.Classes, Settings: a.Settings}).Internal
+	}
+	a.assigned.Claims.StaysInternal = a.claim.Undecided && a.claim.Internal
 }
 
 func (a *assigner) assignSecurityGroups() {

@@ -1,6 +1,7 @@
 package assign
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -26,20 +27,25 @@ type Index struct {
 // claimantFor returns the parsed form of a Service, from the cache if possible.
 func (x *Index) claimantFor(in *Input, service *v1.Service) *claimant {
 	x.mu.Lock()
-	defer x.mu.Unlock()
-	if known := x.parsedServices[service]; known != nil {
-		return known
+	c := x.parsedServices[service]
+	x.mu.Unlock()
+	if c != nil {
+		return c
 	}
-	// Reset the cache when most of its entries are outdated versions of Services.
-	if x.parsedServices == nil || len(x.parsedServices) > 2*len(x.services.items)+indexSlack {
-		x.parsedServices = map[*v1.Service]*claimant{}
-	}
-	x.parsedServices[service] = &claimant{
+	// Parse without the lock, so that a very large Service delays no other.
+	c = &claimant{
 		service:    service,
 		serviceRef: spec.ServiceOf(service),
 		balancerID: spec.BalancerID(service),
 		claim:      spec.ClaimOf(spec.Input{Service: service, Config: in.Config, Classes: in.Classes, Cluster: in.Cluster}),
 	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	// Reset the cache when most of its entries are outdated versions of Services.
+	if x.parsedServices == nil || len(x.parsedServices) > 2*len(x.services.items)+indexSlack {
+		x.parsedServices = map[*v1.Service]*claimant{}
+	}
+	x.parsedServices[service] = cmp.Or(x.parsedServices[service], c)
 	return x.parsedServices[service]
 }
 

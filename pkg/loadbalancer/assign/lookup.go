@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
@@ -52,7 +53,28 @@ func newLookup(in *Input) *lookup {
 
 // claimantOf returns the Service together with the resources that it uses or requests. The result is cached.
 func (l *lookup) claimantOf(service *v1.Service) *claimant {
-	return l.index.claimantFor(l.Input, service)
+	c := l.index.claimantFor(l.Input, service)
+	if c.claim.Undecided {
+		c = new(*c)
+		c.claim.Internal = l.isReachedOnlyAtVIP(c)
+	}
+	return c
+}
+
+// isReachedOnlyAtVIP reports whether this controller has served the Service, and has published no floating IP for it. If
+// the cloud has neither its load balancer nor its address, that is assumed.
+func (l *lookup) isReachedOnlyAtVIP(c *claimant) bool {
+	if !c.hasIngressStatus() || meta.FindStatusCondition(c.service.Status.Conditions, conditionReady) == nil {
+		return false
+	}
+	switch b, shown := cmp.Or(l.balancer(c.balancerID), cmp.Or(l.balancers.find(key{byName, c.serviceRef.String()})...)), c.claim.Shown; {
+	case b == nil:
+		return l.floatingIP(shown) == nil
+	case shown == "", isIPv6(shown): // the status has only a host name, or no IPv4 address
+		return !l.hasFloatingIP(b)
+	default:
+		return b.HasVIP(shown)
+	}
 }
 
 // claimantsByKey returns the Services that match one of the keys and need a load balancer, oldest first.

@@ -233,7 +233,7 @@ func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 			continue
 		}
 		exposes := wasInternal || slices.ContainsFunc(listeners, allowsAllClients)
-		if exposes && spec.Internal(s, a.Config) {
+		if exposes && a.claimantOf(s).claim.Internal {
 			return fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", spec.ServiceOf(s))
 		}
 		if awaitsCleanUp(s) && !hasErrorState(b) {

@@ -21,6 +21,8 @@ type Claim struct {
 	// Valid is true if Read returns no error for the Service.
 	Valid    bool
 	Internal bool
+	// Undecided is true if an unknown key may mean that the Service is internal, and there is no record of whether it was.
+	Undecided bool
 	// Keys holds the transport protocol and port number of each of the Service's ports.
 	Keys []tree.Key
 	// FloatingIP, VIP and PortID are the requested floating IP address, internal IPv4 address and VIP port. Each is ""
@@ -56,6 +58,7 @@ func ClaimOf(in Input) Claim {
 	c := Claim{
 		Valid:      err == nil,
 		Internal:   intent.internal,
+		Undecided:  intent.mayBeMeantInternal && !intent.lastApplied.Exists(),
 		FloatingIP: intent.floating.address.value,
 		VIP:        intent.vip.addresses[v1.IPv4Protocol].value,
 		VIP6:       intent.vip.addresses[v1.IPv6Protocol].value,
@@ -129,7 +132,8 @@ func PinnedAddress(service *v1.Service) string {
 // AsksToKeep reports whether the Service requests that its floating IP be kept. Any non-empty value of keep-floatingip
 // other than "false" counts, even an invalid one, and so does an unknown annotation that may mean keep-floatingip.
 func AsksToKeep(service *v1.Service) bool {
-	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service) || mayAskToKeepFloatingIP(service)
+	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service) ||
+		mayAskToKeepFloatingIP(service, findUnknownAnnotations(service))
 }
 
 // Retains reports whether the Service protects its floating IP with this address from deletion.
@@ -163,7 +167,8 @@ func BalancerID(service *v1.Service) string {
 // openstack-internal-load-balancer annotation or internal-lb in cloud.conf. An invalid annotation counts as unset, as
 // in Read.
 func Internal(service *v1.Service, conf config.LoadBalancer) bool {
-	return Input{Service: service, Config: conf}.isInternal()
+	in := Input{Service: service, Config: conf}
+	return in.requestsInternal() || in.wasInternal() && in.mayBeMeantInternal(findUnknownAnnotations(service))
 }
 
 // Differs reports whether two versions of a Service differ in UID, deletion state, spec or annotations. It ignores the

@@ -51,10 +51,14 @@ type Intent struct {
 	podRoutes    bool
 
 	internal, keepFloatingIP bool
-	// staysInternal is true if the Service is internal only because of an unknown key. See Input.staysInternal.
+	// staysInternal is true if the Service is internal only because of an unknown key. See Input.wasInternal.
 	staysInternal bool
 	// mayBeMeantInternal is true if an unknown key may mean that the Service is internal.
 	mayBeMeantInternal bool
+	// internalRequest is set if an unknown annotation may mean that, and only internal-lb makes the Service internal.
+	internalRequest *missingProtection
+	// lastAddress is the address that the Service published last, preferably for IPv4, even if it has lost it since.
+	lastAddress string
 	// pinnedAddress is the requested IPv4 address, which must not be released. See PinnedAddress.
 	pinnedAddress string
 	// families lists the Service's IP families, the preferred family first. It is never empty.
@@ -173,10 +177,10 @@ func Read(in Input) (Intent, error) {
 func (r *reader) parseIntent(in Input) Intent {
 	r.sanitizeAnnotations(in)
 	r.checkSize(&in)
-	s := r.serviceScope()
+	s, unknown := r.serviceScope(), findUnknownAnnotations(in.Service)
 	intent := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
-		keepFloatingIP: s.boolean(keepFloatingIP, false).value || mayAskToKeepFloatingIP(in.Service),
+		keepFloatingIP: s.boolean(keepFloatingIP, false).value || mayAskToKeepFloatingIP(in.Service, unknown),
 		pinnedAddress:  PinnedAddress(in.Service),
 		hasIngress:     r.hasIngress, annotations: s,
 		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
@@ -184,7 +188,10 @@ func (r *reader) parseIntent(in Input) Intent {
 	if intent.hasIngress {
 		intent.publishedIngress = in.Service.Status.LoadBalancer.Ingress[0]
 	}
-	intent.internal, intent.staysInternal = in.isInternal(), !in.Config.InternalLB && in.staysInternal()
+	intent.lastAddress = cmp.Or(append(ShownAddresses(in.Service), canonicalIP(in.Service.Annotations[LoadBalancerAddress]))...)
+	intent.mayBeMeantInternal = in.mayBeMeantInternal(unknown)
+	intent.staysInternal = intent.mayBeMeantInternal && in.wasInternal()
+	intent.internal = in.requestsInternal() || intent.staysInternal
 	if internal := s.boolean(internalLB, in.Config.InternalLB); in.Config.InternalLB && !internal.value {
 		intent.addAdvice(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
 	}
@@ -208,16 +215,18 @@ func (r *reader) parseIntent(in Input) Intent {
 	r.checkNodeMemberCount(&intent)
 	intent.exemptions, intent.oversized = r.exemptions, r.oversized
 	intent.affinitySeconds = affinitySeconds(in.Service)
-	r.checkUnknownAnnotations(in.Service, &intent)
-	r.checkIgnoredConfigKeys(&intent)
+	r.checkPortAnnotations(in.Service, &intent)
+	r.checkUnknownAnnotations(in.Service, &intent, unknown)
+	r.checkIgnoredConfigKeys(in, &intent)
 	intent.applied = intent.settingsToRecord(r.rawValues)
 	intent.warnAboutLeftoverSecurityGroup()
 	return intent
 }
 
-func (in Input) isInternal() bool {
+// requestsInternal reports whether the internal annotation or internal-lb in cloud.conf makes the Service internal.
+func (in Input) requestsInternal() bool {
 	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !isIgnoredForWhitespace(in, internalLB)
-	return annotated || in.Config.InternalLB || in.staysInternal()
+	return annotated || in.Config.InternalLB
 }
 
 // ServiceOf returns the fields of a Service from which the names, tags and descriptions of its resources are built.

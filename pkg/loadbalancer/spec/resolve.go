@@ -62,6 +62,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.restrictIPv4Access()
 	r.checkPeerPorts()
 	r.checkTLSToMembers()
+	r.checkInternalRequest()
 	r.admitPorts()
 	r.resolveListeners()
 	r.warnAboutManualSettings()

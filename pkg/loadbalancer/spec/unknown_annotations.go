@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -18,142 +16,88 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// unknownAnnotation is a Service-wide annotation that has no effect, but seems to be meant for this controller.
-type unknownAnnotation struct {
-	key string
-	// intended is the key of the annotation that the user probably means, or "".
-	intended string
-	// meant is the protection that the annotation may request, or "".
-	meant config.Protection
-	// keepsFloatingIP is true if the annotation may mean keep-floatingip.
-	keepsFloatingIP bool
-}
+// These limits keep a Service with thousands of unknown annotations from getting as many events.
+const (
+	maxReportedKeys      = 10
+	maxKeysPerProtection = 3
+)
 
-// serviceWideKeys maps the name of each Service-wide annotation, without any prefix, to its key.
-var serviceWideKeys = sync.OnceValue(func() map[string]string {
-	keys := map[string]string{}
-	for _, a := range Annotations {
-		if !a.OnlyPort {
-			keys[path.Base(a.Name)] = a.Key()
-		}
-	}
-	return keys
-})
-
-// findUnknownAnnotations returns the Service's unknown Service-wide annotations, sorted by key. It omits those of other
-// programs: external-dns, for example, also has an annotation named hostname.
-func findUnknownAnnotations(service *v1.Service) (found []unknownAnnotation) {
-	for key, value := range service.Annotations {
-		_, _, perPort := splitPortKey(key)
-		if perPort || serviceWideKeys()[path.Base(key)] == key || !mayBeOurKey(key) {
-			continue
-		}
-		if a := interpretUnknownAnnotation(key, value); strings.HasPrefix(key, Prefix) || a.intended != "" {
-			found = append(found, a)
-		}
-	}
-	slices.SortFunc(found, func(a, b unknownAnnotation) int { return strings.Compare(a.key, b.key) })
-	return found
-}
-
-// mayBeOurKey reports whether an annotation key may be meant for this controller. Other cloud providers share the prefix
-// service.beta.kubernetes.io, and begin their names with their own, as in aws-load-balancer-internal.
-func mayBeOurKey(key string) bool {
-	prefix, name := path.Split(key)
-	words := config.SplitName(name)
-	ofKubernetes := config.SplitName(prefix).Have("service") && config.SplitName(prefix).Have("kubernetes")
-	switch {
-	case config.SplitName(prefix).Have("openstack"):
-		return true
-	case len(words) == 0:
-		return false
-	case prefix == "":
-		return exactKeyForName(name) != "" || strings.Contains(name, "-") && nearestKey(name) != ""
-	case ofKubernetes:
-		return words.Have("openstack") || serviceWideKeys()[name] != "" || words[:1].Have("load", "loadbalancer", "lb", "internal", "source")
-	default:
-		return words.Have("openstack") && nearestKey(name) != ""
-	}
-}
-
-// exactKeyForName returns the key of the known Service-wide or per-port annotation with this name, or "".
-func exactKeyForName(name string) string {
-	if _, perPortName, ok := splitPortKey(Prefix + name); ok && annotationsByName[perPortName].PerPort {
-		return Prefix + name
-	}
-	return serviceWideKeys()[name]
-}
-
-// nearestKey returns the key of the known annotation whose name differs from name only by a typo, or "".
-func nearestKey(name string) string {
-	if strings.Contains(name, "external") { // it differs from "internal" by only two letters
-		return ""
-	}
-	return serviceWideKeys()[config.Misspelled(name, slices.Sorted(maps.Keys(serviceWideKeys())))]
-}
-
-func interpretUnknownAnnotation(key, value string) unknownAnnotation {
-	name := path.Base(key)
-	a := unknownAnnotation{key: key, intended: exactKeyForName(name)}
-	known := cmp.Or(a.intended, nearestKey(name))
-	name = path.Base(cmp.Or(known, name))
-	words := config.SplitName(name)
-	a.meant = config.MeantProtection(name, value)
-	a.keepsFloatingIP = words.Have("keep", "retain", "preserve", "keepfloating") && words.Have("floating", "fip", "ip", "address") &&
-		!words.Have("client", "source") && !config.IsOff(value)
-	switch {
-	case known == Prefix+promRanges: // prometheus-port is rejected without it
-		a.meant, a.intended = "", known
-	case known == Prefix+vipGroups && !config.IsOff(value):
-		a.meant, a.intended = config.SourceRanges, known
-	case a.keepsFloatingIP:
-		a.intended = Prefix + keepFloatingIP
-	case a.meant == config.Internal:
-		a.intended = internalLB
-	case a.meant == config.SourceRanges:
-		a.intended = sourceRanges
-	case a.meant == config.TLS:
-		a.intended = cmp.Or(known, Prefix+tlsSecrets)
-	case a.meant == config.Restrictions:
-		a.intended = sourceRangesField
-	}
-	return a
-}
-
-// checkUnknownAnnotations reports the annotations that have no effect. An unknown per-port key makes the Service
-// invalid. An unknown Service-wide key causes only a warning, because other programs might use the same prefix, unless it
-// may request a protection that the Service does not have.
-func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
-	for key, value := range service.Annotations {
-		if portRef, name, ok := splitPortKey(key); ok {
+// checkPortAnnotations rejects per-port annotations with an unknown name, and reports those for an unknown port.
+func (r *reader) checkPortAnnotations(service *v1.Service, intent *Intent) {
+	maxProblems, maxNotices := len(r.problems)+maxReportedKeys, len(intent.notices)+maxReportedKeys
+	for _, key := range slices.Sorted(maps.Keys(service.Annotations)) {
+		if portRef, name, ok := splitPortKey(key); ok && len(r.problems) < maxProblems {
 			r.checkPortRef(intent, key, portRef)
 			if !annotationsByName[name].PerPort {
-				r.rejectWholeService(key, value, "is not a per-port annotation", suggestAnnotation(name, func(a Annotation) bool { return a.PerPort }))
+				advice := suggestAnnotation(name, func(a Annotation) bool { return a.PerPort })
+				r.rejectWholeService(key, service.Annotations[key], "is not a per-port annotation", advice)
 			}
 		}
 	}
-	for _, a := range findUnknownAnnotations(service) {
-		superseded := service.Annotations[a.intended] != "" && !a.mayBeOtherTLSSetting()
+	intent.notices = intent.notices[:min(len(intent.notices), maxNotices)]
+}
+
+// checkUnknownAnnotations reports the Service-wide annotations that have no effect. Such a key causes only a warning,
+// because other programs might use the same prefix, unless it may request a protection that the Service does not have.
+func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent, unknown []unknownAnnotation) {
+	var keeping, others []unknownAnnotation
+	count := map[config.Protection]int{}
+	for _, a := range unknown {
+		superseded := service.Annotations[a.intended] != ""
+		missing := a.meant != "" && !superseded && !intent.satisfies(a)
+		if missing {
+			count[a.meant]++
+		}
+		switch {
+		case missing && count[a.meant] <= maxKeysPerProtection:
+			r.addIgnoredProtection(intent, a.meant, a.problem(), a.warning())
+		case a.keepsFloatingIP && !superseded:
+			keeping = append(keeping, a)
+		case a.provider == "" && (strings.HasPrefix(a.key, Prefix) || !superseded):
+			others = append(others, a)
+		}
+		if a.meant == config.Internal && !superseded && intent.config.InternalLB && intent.internalRequest == nil {
+			intent.internalRequest = &missingProtection{problem: a.problem(), warning: a.warning(), unknownKey: true}
+		}
+	}
+	for i, a := range slices.Concat(keeping, others) {
 		name, hasPrefix := strings.CutPrefix(a.key, Prefix)
 		switch {
-		case a.meant != "" && !superseded && (a.meant == config.TLS || !intent.hasProtection(a.meant)):
-			r.addIgnoredProtection(intent, a.meant, Problem{Key: a.key, Message: "is unknown, but may be meant to protect the Service", Advice: "use " + a.intended + " instead, or remove it"},
-				Notice{Reason: UnknownAnnotation, Message: fmt.Sprintf("annotation %s is unknown and has no effect; it may be meant to protect the Service, so no new port is opened; use %s instead, or remove it", a.key, a.intended)})
-		case a.keepsFloatingIP && !superseded:
+		case i == maxReportedKeys:
+			intent.warn(UnknownAnnotation, "%d more annotations are unknown and have no effect", len(keeping)+len(others)-i)
+			return
+		case i < len(keeping):
 			intent.warn(UnknownAnnotation, "annotation %s is unknown; it may mean %s, so the floating IP is kept when the Service is deleted; correct it, or remove it", a.key, a.intended)
-		case hasPrefix && exactKeyForName(name) == "":
+		case a.intended == "" && !hasPrefix, hasPrefix && exactKeyForName(name) == "":
 			intent.warn(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", a.key, suggestAnnotation(name, func(a Annotation) bool { return !a.FullKey && !a.OnlyPort }))
-		case hasPrefix || !superseded:
+		default:
 			intent.warn(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", a.key, a.intended)
 		}
 	}
 }
 
-// mayBeOtherTLSSetting reports whether the annotation is about TLS, but is not a known annotation with a typo. It may then
-// request something that the Service's certificate does not provide, such as client certificates.
-func (a unknownAnnotation) mayBeOtherTLSSetting() bool {
-	name := path.Base(a.key)
-	return a.meant == config.TLS && cmp.Or(exactKeyForName(name), nearestKey(name)) == ""
+// satisfies reports whether the Service's known settings provide the protection that the annotation may request.
+func (intent *Intent) satisfies(a unknownAnnotation) bool {
+	switch {
+	case a.meant == config.TLS: // it may request more than the Service's certificate provides, such as client certificates
+		return false
+	case a.meant == config.SourceRanges && a.intended == "": // it stands for no particular setting, so any limit will do
+		isOpen := func(family v1.IPFamily) bool { return !intent.ranges.blocksSomeClients(family) }
+		return !slices.ContainsFunc(intent.families, isOpen) || len(intent.creation.vipGroups.value) > 0
+	default:
+		return intent.hasProtection(a.meant)
+	}
+}
+
+func (a unknownAnnotation) problem() Problem {
+	if a.provider != "" {
+		return Problem{Key: a.key, Message: "protects the Service on " + a.provider + ", but has no effect here", Advice: a.advice}
+	}
+	return Problem{Key: a.key, Message: "is unknown, but may be meant to protect the Service", Advice: a.advice}
+}
+
+func (a unknownAnnotation) warning() Notice {
+	return Notice{Reason: UnknownAnnotation, Message: fmt.Sprintf("annotation %s %s, so no new port is opened; %s", a.key, a.problem().Message, a.advice)}
 }
 
 func suggestAnnotation(name string, applies func(Annotation) bool) string {
@@ -161,14 +105,20 @@ func suggestAnnotation(name string, applies func(Annotation) bool) string {
 	if near := config.Nearest(name, names); near != "" {
 		return "did you mean " + near + "?"
 	}
-	return "remove it, or see the annotation reference"
+	return adviceNoReplacement
+}
+
+// ignoredConfigKeys returns the keys of cloud.conf without effect that may request a protection for the Service.
+func (in Input) ignoredConfigKeys() []config.IgnoredProtection {
+	name := strings.TrimSpace(in.Service.Annotations[Prefix+class])
+	return lists.Filter(in.Config.IgnoredProtections, func(key config.IgnoredProtection) bool { return cmp.Or(key.Class, name) == name })
 }
 
 // checkIgnoredConfigKeys keeps a public Service from opening new ports while cloud.conf has a key without effect that may
 // request a protection.
-func (r *reader) checkIgnoredConfigKeys(intent *Intent) {
-	for _, ignored := range intent.config.IgnoredProtections {
-		key, advice := "cloud.conf: "+ignored.Key, ignored.Meant.ConfigAdvice()+", and restart the controller manager"
+func (r *reader) checkIgnoredConfigKeys(in Input, intent *Intent) {
+	for _, ignored := range in.ignoredConfigKeys() {
+		key, advice := "cloud.conf: "+ignored.Key, ignored.Advice+"; restart the controller manager after you edit cloud.conf"
 		if !intent.internal && !intent.hasProtection(ignored.Meant) || ignored.Meant == config.Internal && intent.staysInternal {
 			r.addIgnoredProtection(intent, ignored.Meant, Problem{Key: key, Message: "has no effect, but may be meant to protect the Service", Advice: advice},
 				Notice{Reason: UnknownConfigKey, Advice: true, Message: key + " has no effect; it may be meant to protect the Service, so no new public port is opened; " + advice})
@@ -180,13 +130,12 @@ func (r *reader) checkIgnoredConfigKeys(intent *Intent) {
 // have replaced a working setting, so the Service must not lose a protection that it had at the last reconcile, or that
 // its load balancer has now.
 func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, problem Problem, warning Notice) {
-	intent.mayBeMeantInternal = intent.mayBeMeantInternal || meant == config.Internal
 	lost := func(name string) bool {
 		return intent.hadProtection(name) && !slices.Contains(intent.protections(), name)
 	}
 	switch {
 	case meant == config.Internal && intent.staysInternal:
-		intent.addAdvice(warning.Reason, "%s has no effect, but may be meant to protect the Service, which therefore stays internal; %s", problem.Key, problem.Advice)
+		intent.addAdvice(warning.Reason, "%s %s, so the Service stays internal; %s", problem.Key, problem.Message, problem.Advice)
 	case slices.ContainsFunc(append([]string{string(config.SourceRanges), string(config.TLS)}, tlsSecuritySettings...), lost):
 		problem.ranges = rangesUnknown
 		r.problems, r.blockingKeys = append(r.problems, problem), append(r.blockingKeys, problem.Key)
@@ -213,27 +162,42 @@ func (r *resolver) liftsProtection(p *portIntent) bool {
 	return restricted && !r.restrictsClients(p) && !r.ipv4Restriction.appliesTo(p)
 }
 
-// withholdFloatingIP keeps a Service that is reached at its VIP from getting a floating IP while an unknown key may mean
-// that it is internal.
+// checkInternalRequest holds back the ports of a Service whose unknown annotation may mean internal, if internal-lb in
+// cloud.conf leaves it open at a public VIP.
+func (r *resolver) checkInternalRequest() {
+	if r.internalRequest == nil || r.hasSourceRanges || r.requestsInternalIPv4() || r.publicIPv4Network() == "" {
+		return
+	}
+	if subnet := r.facts.subnet(r.ipv4VIPSubnet()); subnet == nil || neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
+		r.addMissingProtection(*r.internalRequest)
+	}
+}
+
+// withholdFloatingIP keeps a Service from getting its first floating IP while an unknown key may mean that it is internal.
+// A Service that has published a floating IP gets another one if it loses that.
 func (r *resolver) withholdFloatingIP() {
 	if !r.mayBeMeantInternal || r.desired.FloatingIP == nil || r.exemptions.hasFloatingIP {
 		return
 	}
-	published, b := r.publishedAddresses[v1.IPv4Protocol], r.facts.Balancer
-	if b != nil && (published == "" || b.HasVIP(published)) || r.isAddressInVIPNetwork(published) {
+	last, b := r.lastAddress, r.facts.Balancer
+	wasAtVIP := b != nil && b.Public().Address == last || familyOfAddress(last) == v1.IPv4Protocol && r.isAddressInVIPNetwork(last)
+	if wasAtVIP || b != nil && last == "" {
 		r.desired.FloatingIP = &tree.DesiredFloatingIP{Unusable: true}
 	}
 }
 
-// staysInternal reports whether a Service that was internal at the last reconcile remains so, because an unknown
-// annotation or key of cloud.conf may request that.
-func (in Input) staysInternal() bool {
-	requested := slices.ContainsFunc(in.Config.IgnoredProtections, func(key config.IgnoredProtection) bool { return key.Meant == config.Internal }) ||
-		slices.ContainsFunc(findUnknownAnnotations(in.Service), func(a unknownAnnotation) bool { return a.meant == config.Internal })
-	if !requested || in.Service.Annotations[internalLB] != "" {
-		return false
-	}
-	return slices.Contains(in.lastApplied().Protections.Value().Items(), string(config.Internal))
+// mayBeMeantInternal reports whether the Service has no valid setting that says if it is internal, and one of its unknown
+// annotations or a key of cloud.conf may request that.
+func (in Input) mayBeMeantInternal(unknown []unknownAnnotation) bool {
+	requested := slices.ContainsFunc(in.ignoredConfigKeys(), func(key config.IgnoredProtection) bool { return key.Meant == config.Internal }) ||
+		slices.ContainsFunc(unknown, func(a unknownAnnotation) bool { return a.meant == config.Internal })
+	return requested && !in.Config.InternalLB && in.Service.Annotations[internalLB] == ""
+}
+
+// wasInternal reports whether the Service was internal at the last reconcile. If the record of that has been erased, the
+// cloud decides. A Service stays internal for as long as mayBeMeantInternal is true.
+func (in Input) wasInternal() bool {
+	return in.actual.Claims.StaysInternal || slices.Contains(in.lastApplied().Protections.Value().Items(), string(config.Internal))
 }
 
 // hasProtection reports whether the Service's known settings request the protection.
@@ -278,8 +242,8 @@ func (intent *Intent) recordProtections(applied *stored.Settings) {
 	}
 }
 
-// mayAskToKeepFloatingIP reports whether keep-floatingip is unset, and an unknown annotation may mean it.
-func mayAskToKeepFloatingIP(service *v1.Service) bool {
+// mayAskToKeepFloatingIP reports whether keep-floatingip is unset, and one of the Service's unknown annotations may mean it.
+func mayAskToKeepFloatingIP(service *v1.Service, unknown []unknownAnnotation) bool {
 	unset := strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) == ""
-	return unset && slices.ContainsFunc(findUnknownAnnotations(service), func(a unknownAnnotation) bool { return a.keepsFloatingIP })
+	return unset && slices.ContainsFunc(unknown, func(a unknownAnnotation) bool { return a.keepsFloatingIP })
 }

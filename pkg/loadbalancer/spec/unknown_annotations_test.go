@@ -1,6 +1,7 @@
 package spec_test
 
 import (
+	"fmt"
 	"path"
 	"strings"
 	"testing"
@@ -67,6 +68,8 @@ func TestUnknownAnnotations_Protections(t *testing.T) {
 		{"loadbalancer.openstack.com/tls-secrets", "db", refused},
 		{"loadbalancer.opnestack.org/tls-secrets", "db", refused},
 		{spec.Prefix + "restrict", "all", refused},
+		{spec.Prefix + "security-groups", "office", refused},
+		{spec.Prefix + "securityGroupID", id("7"), refused},
 
 		{spec.Prefix + "internal", "false", warned},
 		{spec.Prefix + "source-ranges", "0.0.0.0/0", warned},
@@ -79,14 +82,12 @@ func TestUnknownAnnotations_Protections(t *testing.T) {
 		{spec.Prefix + "preserve-source-ips", "true", warned},
 		{spec.Prefix + "ssl-passthrough", "true", warned},
 		{spec.Prefix + "team", "shop", warned},
+		{spec.Prefix + "manage-security-groups", "true", warned},
 
-		{beta + "aws-load-balancer-internal", "true", ignored},
-		{beta + "azure-load-balancer-internal", "true", ignored},
 		{beta + "aws-load-balancer-ssl-cert", "arn", ignored},
-		{beta + "ovh-loadbalancer-allowed-sources", "192.0.2.0/24", ignored},
 		{"service.kubernetes.io/qcloud-loadbalancer-internal-subnetid", "a", ignored},
 		{"service.beta.openshift.io/serving-cert-secret-name", "db", ignored},
-		{"networking.gke.io/load-balancer-type", "Internal", ignored},
+		{beta + "openstack-security-groups", "office", ignored},
 		{"octavia.ingress.kubernetes.io/internal", "true", ignored},
 		{"core.openstack.org/ingress_create", "false", ignored},
 		{"tls", "enabled", ignored},
@@ -106,6 +107,27 @@ func TestUnknownAnnotations_Protections(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s=%s: got %s, want %s", c.key, c.value, got, c.want)
+		}
+	}
+}
+
+func TestUnknownAnnotations_AdviceHasSameMeaning(t *testing.T) {
+	for _, c := range []struct{ name, value, want string }{
+		{"internal", "true", internalKey},
+		{"scheme", "internal", internalKey},
+		{"tls-secret", "db", spec.Prefix + "tls-secrets"},
+		{"tls-to-member", "true", spec.Prefix + "tls-to-members"},
+		{"internal-ip", "10.0.0.5", ""},
+		{"pool-enable-tls", "true", ""},
+		{"client-ca-cert", "ca", ""},
+		{"restrict", "all", ""},
+	} {
+		e := newExposure(withAnnotations(c.name, c.value))
+		intent, _ := spec.Read(e.Input)
+		_, _, err := intent.Resolve(e.facts)
+		advice := spec.Problems(err)[0].Advice
+		if namesKey := strings.Contains(advice, "/") || strings.Contains(advice, "spec."); namesKey != (c.want != "") || !strings.Contains(advice, c.want) {
+			t.Errorf("%s: got the advice %q, want the key %q", c.name, advice, c.want)
 		}
 	}
 }
@@ -197,5 +219,35 @@ func TestUnknownAnnotations_AttachedFloatingIPStaysManaged(t *testing.T) {
 	intent, _ := spec.Read(e.Using(tree.Actual{Balancer: e.facts.Balancer, FloatingIPs: []tree.FloatingIP{{Address: "203.0.113.5", PortID: "vip"}}}))
 	if desired, _, err := intent.Resolve(e.facts); err != nil || desired.FloatingIP.Unusable {
 		t.Errorf("got %+v and %v, want a usable floating IP", desired.FloatingIP, err)
+	}
+}
+
+// withManyAnnotations adds 6,000 annotations. format has a verb for their number.
+func withManyAnnotations(format string) exposureEdit {
+	return func(e *exposure) {
+		for i := range 6000 {
+			e.Service.Annotations[spec.Prefix+fmt.Sprintf(format, i)] = "true"
+		}
+	}
+}
+
+func TestUnknownAnnotations_Thousands(t *testing.T) {
+	for _, format := range []string{"a-setting-%d", "a-certificate-%d", "a-keep-ip-%d", "port.p%d.timeout-client-data", "port.80.a-setting-%d"} {
+		e := newExposure((*exposure).publishVIP, withAnnotations("we-are-internal", "true", "zone-keep-ip", "true"), withManyAnnotations(format))
+		intent, readErr := spec.Read(e.Input)
+		_, notices, _ := intent.Resolve(e.facts)
+		if got := len(notices) + len(spec.Problems(readErr)); got > 30 {
+			t.Errorf("%s: got %d warnings and problems, want at most 30", format, got)
+		}
+		if !strings.Contains(fmt.Sprint(notices), "we-are-internal") || !spec.AsksToKeep(e.Service) {
+			t.Errorf("%s: a protective annotation is hidden among the others", format)
+		}
+	}
+}
+
+func BenchmarkRead_UnknownAnnotations(b *testing.B) {
+	e := newExposure(withAnnotations(), withManyAnnotations("an-unknown-setting-%d"))
+	for b.Loop() {
+		_, _ = spec.Read(e.Input)
 	}
 }

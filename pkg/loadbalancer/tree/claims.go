@@ -12,6 +12,9 @@ type Claims struct {
 	// Private is a message that explains why the load balancer must not get a floating IP, which would expose another
 	// Service's listener. It is empty if a floating IP is allowed.
 	Private string
+	// StaysInternal is true if the Service is treated as internal although its settings do not say so: an unknown key may
+	// request that, and its record of the last reconcile has been erased.
+	StaysInternal bool
 }
 
 // Claim describes whether a Service is allowed to use one address, and whether other Services compete for it.

@@ -30,7 +30,8 @@ func TestUnprotectedServices_KeepServing(t *testing.T) {
 	w.Untainted("node-1")
 	const a, ranges = shared.Annotation, "service.beta.kubernetes.io/load-balancer-source-ranges"
 	services := map[string]map[string]string{
-		"misspelled": {a + "internal": "true"},
+		"misspelled": {a + "internal": "true", a + "class": "private"},
+		"elsewhere":  {"service.beta.kubernetes.io/aws-load-balancer-internal": "true"},
 		"peer-port":  {ranges: "192.0.2.0/24"},
 		"plain-text": {a + "port.1025.protocol": "http", a + "tls-to-members": "true", a + "proxy-protocol": "v2"},
 		"ranges":     {a + "lb-provider": "ovn", ranges: "192.0.2.0/24"},
@@ -52,6 +53,7 @@ func TestUnprotectedServices_KeepServing(t *testing.T) {
 	w.takeOver(current)
 	w.untilWarned("misspelled", "UnknownAnnotation", "no new port is opened")
 	w.untilWarned("misspelled", "UnknownConfigKey", "internal-lb")
+	w.untilWarned("elsewhere", "UnknownAnnotation", "aws-load-balancer-internal")
 	w.untilWarned("peer-port", "SourceRangesNotEnforced", "port 1025")
 	w.untilWarned("plain-text", "SettingNotSupported", "plain text")
 	w.untilWarned("ranges", "SourceRangesNotEnforced", bastion.String())
