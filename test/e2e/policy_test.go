@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 	typed "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
@@ -37,6 +38,39 @@ func (c *cluster) team(namespace string) typed.ServiceInterface {
 	}
 	config.Impersonate.UserName, config.QPS = "team", -1
 	return kubernetes.NewForConfigOrDie(config).CoreV1().Services(namespace)
+}
+
+// typos returns the texts that differ from text by one deletion, insertion, substitution or swap.
+func typos(text string) (all []string) {
+	for i := range len(text) {
+		all = append(all, text[:i]+text[i+1:], text[:i]+"x"+text[i:], text[:i]+"x"+text[i+1:])
+		if i > 0 {
+			all = append(all, text[:i-1]+text[i:i+1]+text[i-1:i]+text[i+1:])
+		}
+	}
+	return all
+}
+
+// spellingsOfKeep returns keys that may mean keep-floatingip, with typos in their names and prefixes.
+func spellingsOfKeep() (keys []string) {
+	for _, name := range []string{"keep-floatingip", "keep-floating-ip", "keepFloatingIP", "KEEP_FIP", "ip.retain", "lb-keep-ip", "openstack-keep-address"} {
+		for _, prefix := range []string{"", spec.Prefix, "OpenStack.org/", "open-stack.org/", "service.beta.kubernetes.io/"} {
+			keys = append(keys, prefix+name)
+		}
+	}
+	for _, name := range []string{"keep-floatingip", "retain-address", "preserve-floating", "keepfloating-ip"} {
+		for _, typo := range typos(name) {
+			keys = append(keys, spec.Prefix+typo)
+		}
+	}
+	for i, typo := range typos("keep-floatingip") {
+		second := typos(typo)
+		keys = append(keys, second[i*7%len(second)], second[i*11%len(second)])
+	}
+	for _, prefix := range append(typos("openstack"), typos("service.kubernetes")...) {
+		keys = append(keys, prefix+".io/keep-floatingip")
+	}
+	return keys
 }
 
 // TestAdmissionPolicy: a team cannot write what the shipped policy refuses, while the controller manager and Services
@@ -90,6 +124,26 @@ func TestAdmissionPolicy(t *testing.T) {
 	w.Until(time.Minute, "the policy for kept floating IPs applies", func(context.Context) bool {
 		return refused(try(team, spec.Prefix+"keep-floatingip", "true"), "keep-floatingip") && try(team, spec.Prefix+"keep-floatingip", "false") == nil
 	})
+	for _, key := range spellingsOfKeep() {
+		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{key: "yes"}}}
+		if len(validation.IsQualifiedName(strings.ToLower(key))) == 0 && spec.AsksToKeep(service) && !refused(try(team, key, "yes"), "keep-floatingip") {
+			t.Errorf("%s keeps the floating IP, but is allowed", key)
+		}
+	}
+	harmless := []string{
+		spec.Prefix + "preserve-client-ip", spec.Prefix + "delete-floatingip", spec.Prefix + "keepalive", "example.org/keep-floatingip", "keep-ip",
+		"service.beta.kubernetes.io/aws-load-balancer-ip-address-type", "external-dns.alpha.kubernetes.io/hostname",
+	}
+	for _, a := range spec.Annotations {
+		if a.Name != "keep-floatingip" {
+			harmless = append(harmless, a.Key())
+		}
+	}
+	for _, key := range harmless {
+		if err := try(team, key, "yes"); refused(err, "keep-floatingip") {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
 
 	w.Lead(quick...)
 	w.JoinAll(1, 1)
