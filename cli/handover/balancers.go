@@ -15,6 +15,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
@@ -339,14 +340,15 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 	return append(steps, finalizeBalancerMark{t, p.New.Cluster, addresses})
 }
 
-// oldServiceKeepsFloatingIP reports whether a Service has the annotation keep-floatingip in the old cluster. The
-// handover then marks its floating IP as one that no cluster releases, even if the new cluster's Service lacks the
-// annotation. If the old Service is lost, the description of f shows what it requested.
+// oldServiceKeepsFloatingIP reports whether keep-floatingip applies to a Service in the old cluster. The handover then marks
+// its floating IP as one that no cluster releases, even if the new cluster lacks the setting. The description of f shows
+// what a lost Service requested. For a Service that requests no address, it also shows the default in the old cloud.conf.
 func (p *planner) oldServiceKeepsFloatingIP(s owner.Service, f tree.FloatingIP) bool {
+	recorded := owner.HasKeepRequest(f.Description)
 	if old := p.oldService(s); old != nil {
-		return spec.AsksToKeep(old)
+		return spec.KeepsFloatingIP(old, config.LoadBalancer{KeepFloatingIP: recorded && spec.PinnedAddress(old) == ""})
 	}
-	return owner.HasKeepRequest(f.Description)
+	return recorded
 }
 
 func (t *balancerTransfer) stepsToTagListenersAndPools() (steps []Step) {

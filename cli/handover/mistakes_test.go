@@ -135,6 +135,20 @@ func TestAddress_StaysKeptWithoutTheAnnotation(t *testing.T) {
 	})
 }
 
+// The description is all that shows keep-floatingip=true in the old cluster's cloud.conf.
+func TestAddress_StaysKeptByOldDefault(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, address string) {
+		w.old.edit("web", func(s *v1.Service) { s.Annotations[spec.Prefix+"keep-floatingip"] = "true" })
+		pass(time.Minute)
+		w.old.stop()
+		w.old.edit("web", func(s *v1.Service) { delete(s.Annotations, spec.Prefix+"keep-floatingip") })
+		w.next.serve("web", 80)
+		w.move(command{from: w.old})
+		w.next.forget("web")
+		w.wantKeptAddress(address)
+	})
+}
+
 func TestAddress_StaysKeptAfterLosingTheCluster(t *testing.T) {
 	withWeb(t, "green", func(w *fixture, address string) {
 		w.old.edit("web", func(s *v1.Service) { s.Annotations[spec.Prefix+"keep-floatingip"] = "true" })

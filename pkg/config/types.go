@@ -91,7 +91,7 @@ type LoadBalancer struct {
 	CreateMonitor                                       bool
 	MonitorDelay, MonitorTimeout                        time.Duration
 	MonitorMaxRetries, MonitorMaxRetriesDown            int
-	ManageSecurityGroups, InternalLB                    bool
+	ManageSecurityGroups, InternalLB, KeepFloatingIP    bool
 	NodeSelector                                        string
 	MaxMemberNodes                                      int
 	CascadeDelete, DisableAutoReplace                   bool

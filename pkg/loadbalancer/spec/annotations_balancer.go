@@ -27,7 +27,7 @@ var (
 		Meaning: "Names of the subnets that the floating IP may come from, tried in turn until one has a free address: a glob, or a regular expression after `~`; a leading `!` negates."})
 	floatSubnetTags = addressGroup.declare(Annotation{Name: "floating-subnet-tags", Kind: List, Default: "class, `floating-subnet-tags`", Upstream: true,
 		Meaning: "Tags of the subnets that the floating IP may come from: any of them, all of them after `&`; a leading `!` negates."})
-	keepFloatingIP = addressGroup.declare(Annotation{Name: "keep-floatingip", Kind: Bool, Default: "`false`", Upstream: true,
+	keepFloatingIP = addressGroup.declare(Annotation{Name: "keep-floatingip", Kind: Bool, Default: "`keep-floatingip`", Upstream: true,
 		Meaning: "Keep the floating IP when the Service is deleted or becomes internal. See the [release rules](../how-to/expose-a-service.md#when-a-floating-ip-is-released)."})
 	portDescription = addressGroup.declare(Annotation{Name: "port-description", Kind: Text, MaxLength: maxTextLength,
 		Meaning: "Description of the VIP port, to which the floating IP is attached. At most 255 characters."})

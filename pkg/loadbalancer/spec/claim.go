@@ -136,9 +136,14 @@ func AsksToKeep(service *v1.Service) bool {
 		mayAskToKeepFloatingIP(service, findUnknownAnnotations(service))
 }
 
+// KeepsFloatingIP reports whether the Service's floating IP is kept, at its own request or by the default in cloud.conf.
+func KeepsFloatingIP(service *v1.Service, conf config.LoadBalancer) bool {
+	return conf.KeepFloatingIP && !DeclinesToKeep(service) || AsksToKeep(service)
+}
+
 // Retains reports whether the Service protects its floating IP with this address from deletion.
-func Retains(service *v1.Service, address string) bool {
-	return AsksToKeep(service) || PinnedAddress(service) == address
+func Retains(service *v1.Service, conf config.LoadBalancer, address string) bool {
+	return KeepsFloatingIP(service, conf) || PinnedAddress(service) == address
 }
 
 // DeclinesToKeep reports whether keep-floatingip is explicitly false.

@@ -180,7 +180,7 @@ func (r *reader) parseIntent(in Input) Intent {
 	s, unknown := r.serviceScope(), findUnknownAnnotations(in.Service)
 	intent := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
-		keepFloatingIP: s.boolean(keepFloatingIP, false).value || mayAskToKeepFloatingIP(in.Service, unknown),
+		keepFloatingIP: s.boolean(keepFloatingIP, in.Config.KeepFloatingIP).value || mayAskToKeepFloatingIP(in.Service, unknown),
 		pinnedAddress:  PinnedAddress(in.Service),
 		hasIngress:     r.hasIngress, annotations: s,
 		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,

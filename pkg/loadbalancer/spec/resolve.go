@@ -93,7 +93,7 @@ func DesiredForDeletion(in Input) tree.Desired {
 		Balancer: tree.Balancer{VIP: tree.VIP{PortID: port}},
 		Cluster:  in.Cluster, Service: service, BalancerName: in.Cluster.BalancerName(service), Gone: true,
 		CascadeDelete:  in.Config.CascadeDelete,
-		KeepFloatingIP: AsksToKeep(in.Service),
+		KeepFloatingIP: KeepsFloatingIP(in.Service, in.Config),
 		PinnedAddress:  PinnedAddress(in.Service),
 		Serial:         in.Config.ProviderRequiresSerialAPICalls,
 		KnownAddress:   ShownAddress(in.Service),
