@@ -17,9 +17,30 @@ Annotation values are strings, so quote numbers and booleans. For examples, see 
 - In per-port annotations, ` + "`PORT`" + ` is the port's name or number. The name takes precedence over the number, and both override the Service-wide annotation. Kubernetes allows 63 characters after the slash.
 - A default is a value or a [cloud.conf](cloud-conf.md) setting; "class" means the Service's ` + "`[LoadBalancerClass]`" + `. Defaults do not override [preserved settings](../how-to/move-to-underlay.md#preserved-manual-settings).
 - "Requires" gives the minimum Octavia API version and any unsupported providers. An unsupported setting causes a warning, or an error if ignoring it would allow more clients or weaken TLS.
-- Unknown annotations and [invalid values](../how-to/move-to-underlay.md#invalid-annotation-values) cause warnings. An unknown
-  annotation that may mean a protection [keeps new ports closed](../how-to/expose-a-service.md#when-a-port-is-not-opened).
+- Unknown annotations and [invalid values](../how-to/move-to-underlay.md#invalid-annotation-values) cause warnings. An unknown annotation that may mean a protection [keeps new ports closed](#unknown-annotations-and-keys).
 - "Only in Underlay" marks annotations that Underlay introduced.
+`
+
+const unknownAnnotationsHead = `
+## Unknown annotations and keys
+
+An unknown annotation or ` + "`cloud.conf`" + ` key that may mean internal, source ranges or TLS keeps new ports closed until you correct or remove it.
+
+- A Service that already serves keeps its ports, its address and its protections, and gets a Warning. If it loses its floating IP, it gets another one.
+- An internal Service stays internal, even if its ` + "`load-balancer-settings`" + ` annotation is erased. To make it public, set ` + "`service.beta.kubernetes.io/openstack-internal-load-balancer`" + ` to ` + "`\"false\"`" + `.
+- If you remove the source ranges or the TLS settings of such a Service, it is invalid, because the unknown key may have replaced them.
+- A key in ` + "`cloud.conf`" + ` affects only public Services. A key in a ` + "`[LoadBalancerClass]`" + ` affects only those of that class.
+- Events name up to three annotations for each missing protection, and ten others.
+
+### Annotations of other providers
+
+These annotations protect a Service on another cloud, and have no effect here. They keep new ports closed in the same way, unless the Service has that protection, or sets ` + "`service.beta.kubernetes.io/openstack-internal-load-balancer`" + ` to ` + "`\"false\"`" + ` to say that it is public.
+
+- For *internal*, the Service needs that annotation with ` + "`\"true\"`" + `, or ` + "`internal-lb`" + ` in ` + "`cloud.conf`" + `. ` + "`internal-lb`" + ` is not enough where it leaves the load balancer open at a public VIP.
+- For *source ranges*, it needs source ranges that exclude some clients, or ` + "`loadbalancer.openstack.org/vip-security-group-ids`" + `. Being internal is not enough.
+
+|Provider|Annotation|Values|Protection|
+|---|---|---|---|
 `
 
 // annotationsPage gives each annotation a heading, so that a link or a search leads to it. A table would break the names.
@@ -30,6 +51,10 @@ func annotationsPage(b *bytes.Buffer) {
 		for _, a := range group.Annotations {
 			annotationEntry(b, a)
 		}
+	}
+	b.WriteString(unknownAnnotationsHead)
+	for _, p := range spec.ProviderAnnotations {
+		fmt.Fprintf(b, "|%s|`%s`|%s|%s|\n", p.Provider, p.Key, p.Values, strings.ReplaceAll(string(p.Meant), "-", " "))
 	}
 }
 

@@ -133,7 +133,10 @@ func checkService(object *unstructured.Unstructured) error {
 func TestNames_Known(t *testing.T) {
 	for _, p := range pages(t) {
 		for _, name := range p.unknownNames() {
-			t.Errorf("%s: Underlay does not know %s", p.path, name)
+			ofOtherProvider := slices.ContainsFunc(spec.ProviderAnnotations, func(a spec.ProviderAnnotation) bool { return a.Key == name })
+			if !ofOtherProvider || p.path != "docs/reference/annotations.md" {
+				t.Errorf("%s: Underlay does not know %s", p.path, name)
+			}
 		}
 	}
 }

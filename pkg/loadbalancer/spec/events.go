@@ -27,9 +27,9 @@ func (n Notice) NotAsAsked() bool {
 // These are the event reasons that a Notice can have.
 var (
 	UnknownAnnotation = declareWarning(telemetry.Event{Reason: "UnknownAnnotation", Harm: telemetry.NoLoss,
-		Meaning: "An annotation is ignored because its name or prefix is wrong, or because it tunes a port that the Service does not have. " +
+		Meaning: "An annotation is ignored because its name or prefix is wrong, because it is [for another provider](annotations.md#annotations-of-other-providers), or because it tunes a port that the Service does not have. " +
 			"If it may mean a protection, [no new port is opened](../how-to/expose-a-service.md#when-a-port-is-not-opened).",
-		Advice: "Use the suggested name, add the port, or remove the annotation."})
+		Advice: "Use the suggested setting, add the port, or remove the annotation."})
 	UnknownConfigKey = declareWarning(telemetry.Event{Reason: "UnknownConfigKey", Harm: telemetry.NoLoss,
 		Meaning: "`cloud.conf` has a key without effect that may mean a protection, so [no new public port is opened](../how-to/expose-a-service.md#when-a-port-is-not-opened).",
 		Advice:  "Run `underlay config check FILE`, [correct the line](../how-to/change-cloud-conf.md) and restart the controller manager."})
