@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -13,6 +12,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/rights"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -180,10 +180,7 @@ func (f *serviceFacts) internal() bool { return spec.Internal(f.service, f.confi
 
 // sourceRanges returns the Service's source ranges. An empty result means that all clients are allowed.
 func (f *serviceFacts) sourceRanges() []netip.Prefix {
-	if ranges := f.service.Spec.LoadBalancerSourceRanges; len(ranges) > 0 {
-		return parsePrefixes(ranges)
-	}
-	return parsePrefixes(strings.Split(f.service.Annotations[v1.AnnotationLoadBalancerSourceRangesKey], ","))
+	return parsePrefixes(access.SourceRanges(f.service))
 }
 
 // BehindBalancer reports whether a hop of a Service lies between its nodes and its pods. A fault at such a hop remains

@@ -6,8 +6,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/internal/neutron"
+	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -47,24 +48,12 @@ func AssignmentOf(in *assign.Input, service *v1.Service) Assignment {
 	}
 	for _, ip := range g.FloatingIPs {
 		if ip.PortID != "" && ip.PortID == h.Balancer.Public().PortID {
-			h.FloatingIP, h.Open = ip.Address, h.admitsAll(g.SecurityGroups)
+			h.FloatingIP, h.Open = ip.Address, slices.ContainsFunc(lists.Pointers(h.Listeners), func(l *tree.Listener) bool {
+				return access.Admitted(h.Balancer, l, access.ManagedGroups(g.SecurityGroups...)).AtMost().HasAll(v1.IPv4Protocol)
+			})
 		}
 	}
 	return h
-}
-
-// admitsAll reports whether any client can connect. The ovn provider preserves the client's address, so with that
-// provider the Service's managed security group decides.
-func (h Assignment) admitsAll(groups []neutron.SecurityGroup) bool {
-	const everywhere = "0.0.0.0/0"
-	if h.Balancer.Provider == tree.OVN && len(groups) > 0 {
-		return slices.ContainsFunc(groups[0].Rules, func(r neutron.GroupRule) bool {
-			return r.Direction == "ingress" && r.EtherType == "IPv4" && r.RemoteGroupID == "" && cmp.Or(r.RemotePrefix, everywhere) == everywhere
-		})
-	}
-	return slices.ContainsFunc(h.Listeners, func(l tree.Listener) bool {
-		return len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, everywhere)
-	})
 }
 
 // listenersOf returns the listeners that are marked with one of the Service's names. If the Service owns the load

@@ -118,7 +118,7 @@ func (f *serviceFacts) sourceRangesInFamily(address netip.Prefix) []netip.Prefix
 // certificateHop checks whether the certificate of a listener that terminates TLS has expired.
 func (f *serviceFacts) certificateHop(l *tree.Listener) Hop {
 	name := l.Key().String()
-	limits := slices.DeleteFunc(slices.Clone(l.Settings.AllowedCIDRs), func(cidr string) bool { return cidr == "0.0.0.0/0" || cidr == "::/0" })
+	limits := slices.DeleteFunc(slices.Clone(l.Settings.AllowedCIDRs), func(cidr string) bool { return parsePrefix(cidr).Bits() == 0 })
 	if len(limits) > 0 {
 		name += " only for " + joinTruncated(limits)
 	}

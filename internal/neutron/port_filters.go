@@ -29,6 +29,9 @@ func NewFilters(groups []*SecurityGroup) *Filters {
 // NoFilters returns the filters of a cloud without security groups, where every port allows all traffic.
 func NoFilters() *Filters { return &Filters{noGroups: true} }
 
+// NoGroups reports whether f is the result of NoFilters. f may be nil.
+func (f *Filters) NoGroups() bool { return f != nil && f.noGroups }
+
 var allowAllFilter = &Filter{Open: true}
 
 // Group returns the security group with the given ID, or nil if it is not visible to the project.

@@ -69,7 +69,7 @@ func FilterOf(groups ...*SecurityGroup) *Filter {
 var anyCIDRByEtherType = map[string]string{"IPv4": "0.0.0.0/0", "IPv6": "::/0"}
 
 // Remote returns the rule's remote prefix, or all addresses of its IP family if it has none.
-func (r *GroupRule) Remote() netip.Prefix {
+func (r RuleMatch) Remote() netip.Prefix {
 	return ParseRange(cmp.Or(r.RemotePrefix, anyCIDRByEtherType[r.EtherType]))
 }
 

@@ -46,6 +46,7 @@
 //	inventory          cached lists of the project's resources
 //	assign             which resources belong to which Service (pure)
 //	spec               the desired state of a Service (pure)
+//	access             which clients a port admits (pure)
 //	plan               the steps from the actual to the desired state (pure)
 //	apply              the API call for each step
 //	retry              backoff for failed steps

@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
@@ -220,7 +221,7 @@ func (c *Controller) checkNodeSecurityGroups(ctx context.Context, current, next 
 	switch {
 	case blocked && before != neutron.Refused:
 		return fmt.Errorf("the security groups of the nodes do not allow %s from %s; add a rule, or set manage-security-groups=true", flow, flow.Remote)
-	case unfiltered && len(current.kube.Service.Spec.LoadBalancerSourceRanges) == 0:
+	case unfiltered && len(access.SourceRanges(current.kube.Service)) == 0:
 		return errors.New("the security groups of the nodes would no longer restrict its clients; set spec.loadBalancerSourceRanges")
 	}
 	return nil

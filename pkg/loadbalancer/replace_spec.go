@@ -12,7 +12,6 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
-	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
@@ -188,14 +187,7 @@ func serviceWouldBreakError(current *observation, why error) error {
 func checkAccessNotWidened(current *observation, next *tree.Balancer, desired tree.Desired) error {
 	checked := *next
 	checked.Listeners = desired.Balancer.Listeners
-	allowsAll := func(rule neutron.RuleMatch) bool { return neutron.ParseRange(rule.RemotePrefix).Bits() == 0 }
-	if group := desired.SecurityGroup; next.Provider == tree.OVN && group != nil && !slices.ContainsFunc(group.Rules, allowsAll) {
-		// With ovn, source ranges are enforced by the security group, so the new listeners have none. The new group does
-		// restrict the sources. Check the listeners desired on the old load balancer instead, so that the ranges are not
-		// reported as lost.
-		checked.Listeners = current.desired.Balancer.Listeners
-	}
-	if what := plan.Opens(current.desired, current.actual, &checked); what != "" {
+	if what := plan.Opens(current.desired, current.actual, &checked, desired.SecurityGroup); what != "" {
 		return fmt.Errorf("a new load balancer would allow more clients: %s, and Service %s does not specify this restriction", what, keyOf(current.kube.Service))
 	}
 	return nil

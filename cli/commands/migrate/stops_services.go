@@ -1,9 +1,9 @@
 package migrate
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -16,6 +16,7 @@ import (
 	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
@@ -110,8 +111,10 @@ func (c *change) listenerLosses(s plan.UpdateListener) []string {
 	actual, desired := ptr.Deref(listener, tree.Listener{}).Settings, s.Settings
 	hasHSTS := func(s tree.ListenerSettings) bool { return s.HSTS != nil && s.HSTS.MaxAge > 0 }
 	dropsHSTS := desired.HSTS != nil && hasHSTS(actual) && !hasHSTS(desired)
+	balancer := lists.First(c.actual.Balancers, func(b tree.Balancer) bool { return listener != nil && b.ID == listener.BalancerID })
+	shutOut := access.Listed(actual.AllowedCIDRs).At(cmp.Or(balancer, &tree.Balancer{})).Beyond(access.Listed(desired.AllowedCIDRs))
 	losses := slices.Concat(
-		when(narrows(actual.AllowedCIDRs, desired.AllowedCIDRs), "admit only "+strings.Join(desired.AllowedCIDRs, ", ")),
+		when(len(shutOut) > 0, "admit only "+strings.Join(desired.AllowedCIDRs, ", ")),
 		when(drops(actual.SNIContainerRefs, desired.SNIContainerRefs), "lose certificates"),
 		when(drops(actual.TLSVersions, desired.TLSVersions), "accept fewer TLS versions"),
 		when(drops(actual.ALPNProtocols, desired.ALPNProtocols), "offer fewer ALPN protocols"),
@@ -138,27 +141,6 @@ func drops(actual, desired []string) bool {
 func lowers(actual, desired *int) bool {
 	before, after := ptr.Deref(actual, -1), ptr.Deref(desired, -1)
 	return after >= 0 && (before < 0 || after < before)
-}
-
-const anyIPv4, anyIPv6 = "0.0.0.0/0", "::/0"
-
-// narrows reports whether allowed CIDRs shut out a client. An empty list admits all.
-func narrows(actual, desired []string) bool {
-	switch {
-	case len(desired) == 0:
-		return false
-	case len(actual) == 0:
-		return !covers(desired, anyIPv4) && !covers(desired, anyIPv6)
-	}
-	return slices.ContainsFunc(actual, func(cidr string) bool { return !covers(desired, cidr) })
-}
-
-func covers(cidrs []string, cidr string) bool {
-	inner, _ := netip.ParsePrefix(cidr) // nothing contains an invalid one
-	return slices.ContainsFunc(cidrs, func(text string) bool {
-		outer, _ := netip.ParsePrefix(text)
-		return outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr())
-	})
 }
 
 func (c *change) poolLosses(s plan.UpdatePool) []string {
@@ -192,7 +174,7 @@ func (c *change) isNeeded(rule neutron.RuleMatch) bool {
 	opens := func(r neutron.RuleMatch, port int) bool { return r.PortMin <= port && port <= r.PortMax }
 	replaces := func(r neutron.RuleMatch) bool {
 		samePorts := r.Protocol == rule.Protocol && opens(r, rule.PortMin) && opens(r, rule.PortMax)
-		return samePorts && covers([]string{sourceOf(r)}, sourceOf(rule))
+		return samePorts && rule.RemoteGroupID == "" && neutron.Within(rule.Remote(), r.Remote())
 	}
 	for _, s := range c.steps {
 		if creation, is := s.(plan.CreateRules); is && slices.ContainsFunc(creation.Rules, replaces) {
@@ -203,13 +185,8 @@ func (c *change) isNeeded(rule neutron.RuleMatch) bool {
 }
 
 func sourceOf(rule neutron.RuleMatch) string {
-	switch {
-	case rule.RemoteGroupID != "":
+	if rule.RemoteGroupID != "" {
 		return "group " + rule.RemoteGroupID
-	case rule.RemotePrefix != "":
-		return rule.RemotePrefix
-	case rule.EtherType == "IPv6":
-		return anyIPv6
 	}
-	return anyIPv4
+	return rule.Remote().String()
 }

@@ -14,6 +14,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -232,7 +233,9 @@ func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 		if s == nil || len(listeners) == 0 {
 			continue
 		}
-		exposes := wasInternal || slices.ContainsFunc(listeners, allowsAllClients)
+		exposes := wasInternal || slices.ContainsFunc(listeners, func(l *tree.Listener) bool {
+			return access.Admitted(b, l, access.Groups{}).AtMost().HasAll(v1.IPv4Protocol)
+		})
 		if exposes && a.claimantOf(s).claim.Internal {
 			return fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", spec.ServiceOf(s))
 		}
@@ -241,10 +244,6 @@ func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 		}
 	}
 	return ""
-}
-
-func allowsAllClients(l *tree.Listener) bool {
-	return len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")
 }
 
 // awaitsCleanUp reports whether this controller is going to remove the listeners of a Service.

@@ -1,13 +1,11 @@
 package plan
 
 import (
-	"net/netip"
 	"reflect"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/util/sets"
-
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -71,37 +69,9 @@ func (pl *planner) sourceRangesMayDiffer(want []string, existing *tree.Listener)
 	if want == nil || existing.Settings.AllowedCIDRs == nil {
 		return false
 	}
-	wanted, reported := pl.parseAllowedCIDRs(want), pl.parseAllowedCIDRs(existing.Settings.AllowedCIDRs)
+	wanted, reported := access.Listed(want).At(pl.balancer), access.Listed(existing.Settings.AllowedCIDRs).At(pl.balancer)
 	ownUpdateFailed := existing.Provisioning == tree.Failed && pl.balancer.Provisioning != tree.Failed
-	if ownUpdateFailed && !containsAllPrefixes(wanted, pl.parseAllowedCIDRs(nil)) {
-		return true
-	}
-	return !containsAllPrefixes(wanted, reported) || !containsAllPrefixes(reported, wanted)
-}
-
-// parseAllowedCIDRs parses the allowed CIDRs of a listener. An empty list allows all clients, so it yields a /0 prefix
-// for the IP family of each VIP.
-func (pl *planner) parseAllowedCIDRs(allowed []string) (ranges []netip.Prefix) {
-	if len(allowed) == 0 {
-		allowed = lists.Map(pl.balancer.VIPs(), func(vip tree.VIP) string { return vip.Address + "/0" })
-	}
-	for _, cidr := range allowed {
-		if prefix, err := netip.ParsePrefix(cidr); err == nil {
-			ranges = append(ranges, prefix)
-		}
-	}
-	return ranges
-}
-
-// containsAllPrefixes reports whether each inner range lies within one of the outer ranges.
-func containsAllPrefixes(outer, inner []netip.Prefix) bool {
-	listed := sets.New(outer...)
-	for _, in := range inner {
-		if !listed.Has(in) && !slices.ContainsFunc(outer, func(out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Overlaps(in) }) {
-			return false
-		}
-	}
-	return true
+	return !wanted.Equal(reported) || ownUpdateFailed && !wanted.Equal(access.All().At(pl.balancer))
 }
 
 // isListenerSettingMissing reports whether the existing listener lacks a desired setting. Extra headers, extra SNI

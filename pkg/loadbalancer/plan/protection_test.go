@@ -207,7 +207,7 @@ func TestOpens_ReportsLostRestriction(t *testing.T) {
 		{func(in *planInput) { in.want.Settings.AllowedCIDRs = nil }, "port TCP/80 allows only 10.0.0.0/8"},
 	} {
 		in := newPlanInput(tc.edit)
-		if got := plan.Opens(in.desired, in.actual, &in.desired.Balancer); got != tc.want {
+		if got := plan.Opens(in.desired, in.actual, &in.desired.Balancer, nil); got != tc.want {
 			t.Errorf("got %q, want %q", got, tc.want)
 		}
 	}

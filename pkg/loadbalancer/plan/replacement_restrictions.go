@@ -2,16 +2,19 @@ package plan
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Opens describes an access restriction that would be lost if the load balancer next replaced the Service's current
-// one, such as "port TCP/443 requires a client certificate". It returns "" if none would be lost. A restriction that
-// the desired state explicitly removes does not count.
-func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string {
+// Opens describes an access restriction that would be lost if the load balancer next, with the managed security group
+// nextGroup, replaced the Service's current one. An example is "port TCP/443 requires a client certificate". It returns ""
+// if none would be lost. A restriction that the desired state explicitly removes does not count.
+func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer, nextGroup *tree.DesiredSecurityGroup) string {
 	pl := newPlanner(desired, actual)
 	b := pl.balancer
 	switch {
@@ -22,8 +25,9 @@ func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string
 	case len(b.VIPSecurityGroupIDs) > 0 && len(next.VIPSecurityGroupIDs) == 0 && desired.Balancer.VIPSecurityGroupIDs == nil:
 		return "its VIP has the security groups " + strings.Join(b.VIPSecurityGroupIDs, ", ")
 	}
+	groups := access.DesiredGroup(nextGroup)
 	for _, l := range lists.Pointers(next.Listeners) {
-		if what := pl.lostListenerRestriction(l); what != "" {
+		if what := pl.lostListenerRestriction(l, access.Admitted(next, l, groups)); what != "" {
 			return fmt.Sprintf("port %s %s", l.Key(), what)
 		}
 	}
@@ -31,8 +35,8 @@ func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string
 }
 
 // lostListenerRestriction describes a restriction that the existing listener on the same port has and next lacks, such
-// as "is disabled", or returns "".
-func (pl *planner) lostListenerRestriction(next *tree.Listener) string {
+// as "is disabled", or returns "". after describes the clients of next.
+func (pl *planner) lostListenerRestriction(next *tree.Listener, after access.Admission) string {
 	existing := pl.balancer.Listener(next.Key())
 	if existing == nil || !pl.mayUseListener(existing) {
 		return ""
@@ -47,7 +51,9 @@ func (pl *planner) lostListenerRestriction(next *tree.Listener) string {
 	if want := pl.desired.Balancer.Listener(next.Key()); want != nil && want.Settings.AllowedCIDRs != nil {
 		allowed = want.Settings.AllowedCIDRs
 	}
-	if clients := pl.parseAllowedCIDRs(allowed); containsAllPrefixes(clients, pl.parseAllowedCIDRs(nil)) || containsAllPrefixes(clients, pl.parseAllowedCIDRs(next.Settings.AllowedCIDRs)) {
+	// A managed group also admits the cluster's own addresses, so it counts as wider only if it admits all clients.
+	isWider := func(added netip.Prefix) bool { return after.By != access.MemberGroups || added.Bits() == 0 }
+	if !slices.ContainsFunc(after.AtMost().At(pl.balancer).Beyond(access.Listed(allowed)), isWider) {
 		return ""
 	}
 	return "allows only " + strings.Join(lists.Abridged(allowed, 3), ", ")

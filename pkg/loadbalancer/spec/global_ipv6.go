@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -89,25 +90,17 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	switch {
 	case r.managedGroupEnforcesRanges():
-		return slices.ContainsFunc(r.facts.Groups, r.groupAllowsIPv6Internet)
+		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return hasIPv6Internet(r.currentClients(p)) })
 	case r.caps.Provider == tree.OVN:
 		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, r.ports, isNarrowerThanIPv6Internet).certain
 	default:
-		return slices.ContainsFunc(r.ownListeners(), listenerAllowsIPv6Internet)
+		return slices.ContainsFunc(r.ownListeners(), func(l *tree.Listener) bool {
+			return l.Protocol != tree.Prometheus && hasIPv6Internet(access.Listed(l.Settings.AllowedCIDRs))
+		})
 	}
 }
 
 func isNarrowerThanIPv6Internet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
-
-func (r *resolver) groupAllowsIPv6Internet(g neutron.SecurityGroup) bool {
-	return slices.ContainsFunc(g.Rules, func(rule neutron.GroupRule) bool {
-		return rule.Direction == neutron.Ingress && IPv6Internet(neutron.ParseRange(rule.RemotePrefix)) && tree.IsManagedRule(r.cluster, &g, &rule)
-	})
-}
-
-func listenerAllowsIPv6Internet(l *tree.Listener) bool {
-	return rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
-}
 
 // restrictsIPv6 reports whether the controller restricts the Service's global IPv6 address to internal clients.
 func (r *resolver) restrictsIPv6() bool {
@@ -210,7 +203,7 @@ func (r *resolver) findLeakInVIPSecurityGroups(family v1.IPFamily, ports []portI
 	}
 	filter := r.facts.Filters.OfGroups(ids...)
 	for _, p := range lists.Pointers(ports) {
-		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, anyAddressPrefix[family])
+		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, access.AnyAddress[family])
 		found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 	}
 	return found

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -93,13 +92,13 @@ func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
 	}
 	recorded, lost := last.OpenIPv4Ports.Value().Items(), r.hasIngress && len(r.ownListeners()) == 0
 	for _, p := range lists.Pointers(r.ports) {
-		switch {
-		case last.OpenIPv4Ports.HasValue() && (r.hasIngress || r.allowsIPv4Internet(p)):
+		switch isOpen := r.currentClients(p).HasAll(v1.IPv4Protocol); {
+		case last.OpenIPv4Ports.HasValue() && (r.hasIngress || isOpen):
 			open[p.key] = slices.Contains(recorded, p.key.String())
 		case lost && !r.managedGroupEnforcesRanges():
 			open[p.key] = r.hasPublishedPublicVIP() && !last.LimitedBy.Is(stored.ByListeners)
 		default:
-			open[p.key] = r.allowsIPv4Internet(p)
+			open[p.key] = isOpen
 		}
 	}
 	return open
@@ -115,26 +114,6 @@ func (r *resolver) wasExternal() bool {
 func (r *resolver) hasPublishedPublicVIP() bool {
 	subnet, published := r.facts.subnet(r.ipv4VIPSubnet()), r.publishedAddresses[v1.IPv4Protocol]
 	return subnet == nil || published == "" || r.isAddressInVIPNetwork(published)
-}
-
-// allowsIPv4Internet reports whether the port's listener or, with ovn, its managed rules now allow all IPv4 clients.
-func (r *resolver) allowsIPv4Internet(p *portIntent) bool {
-	if !r.managedGroupEnforcesRanges() {
-		l := r.ownListener(p)
-		return l != nil && !rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(v1.IPv4Protocol)
-	}
-	return slices.ContainsFunc(r.managedRulesOf(p), func(rule neutron.GroupRule) bool { return rule.Remote() == anyAddressPrefix[v1.IPv4Protocol] })
-}
-
-// managedRulesOf returns the rules of the Service's security groups that open the port's NodePort to a range of addresses.
-func (r *resolver) managedRulesOf(p *portIntent) (rules []neutron.GroupRule) {
-	for _, g := range r.facts.Groups {
-		rules = append(rules, lists.Filter(g.Rules, func(rule neutron.GroupRule) bool {
-			ofPort := strings.EqualFold(rule.Protocol, string(p.key.Transport)) && rule.PortMin == int(p.port.NodePort)
-			return ofPort && rule.RemoteGroupID == "" && rule.RemoteAddressGroupID == ""
-		})...)
-	}
-	return rules
 }
 
 // recordOpenIPv4Ports saves in applied which ports stay open. It saves stored.Unrestricted for every other Service that could

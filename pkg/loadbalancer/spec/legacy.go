@@ -98,7 +98,7 @@ func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
 	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
 	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }
 	allowsPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
-	return allowsPrivate && !allowed.allowsIPv6Internet() && l.Protocol != tree.Prometheus
+	return allowsPrivate && !hasIPv6Internet(allowed.clients()) && l.Protocol != tree.Prometheus
 }
 
 // StaysConfined reports whether the controller blocks the IPv6 internet on some ports of a Service, regardless of the

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -172,7 +173,7 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 	case !builder.caps.Has(tree.AllowedCIDRs):
 		builder.reject("port "+p.key.String(), text, "are allowed CIDRs that were set manually, and that "+builder.describeOctavia()+" cannot enforce",
 			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
-	case builder.restrictsIPv6() && rangesFromAllowedCIDRs(manual).allowsIPv6Internet():
+	case builder.restrictsIPv6() && hasIPv6Internet(access.Listed(manual)):
 		restrictIPv6(rangesFromAllowedCIDRs(manual))
 	default:
 		l.Settings.AllowedCIDRs = manual

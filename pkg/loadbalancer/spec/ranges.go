@@ -8,6 +8,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -30,35 +31,48 @@ func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
 
 // rangesFromAllowedCIDRs converts the allowed CIDRs of a listener to source ranges.
 func rangesFromAllowedCIDRs(cidrs []string) rangesIntent {
-	return rangesIntent{value: lists.Map(cidrs, neutron.ParseRange)}
+	return rangesIntent{value: access.Listed(cidrs)}
 }
 
-func (i rangesIntent) allowsIPv6Internet() bool {
-	return slices.ContainsFunc(i.prefixesForFamilies(v1.IPv6Protocol), IPv6Internet)
+// currentClients returns the clients that the port's listener or, with ovn, the controller's own security group rules
+// admit now. It returns none if the Service has no such listener or rule.
+func (r *resolver) currentClients(p *portIntent) access.Clients {
+	b, l := &tree.Balancer{Provider: r.caps.Provider}, r.ownListener(p)
+	if r.managedGroupEnforcesRanges() { // the group can outlast the listener
+		groups := lists.Map(r.facts.Groups, func(g neutron.SecurityGroup) neutron.SecurityGroup {
+			g.Rules = lists.Filter(g.Rules, func(rule neutron.GroupRule) bool { return tree.IsManagedRule(r.cluster, &g, &rule) })
+			return g
+		})
+		members := lists.Map(r.memberPortNumbers(p), func(number int) tree.Member { return tree.Member{Target: tree.Target{Port: number}} })
+		return access.Admitted(b, &tree.Listener{Protocol: p.key.Transport, Pool: &tree.Pool{Members: members}}, access.ManagedGroups(groups...)).Clients
+	}
+	if l == nil {
+		return nil
+	}
+	return access.Admitted(b, l, access.Groups{}).AtMost()
 }
 
-var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
-	v1.IPv4Protocol: netip.MustParsePrefix("0.0.0.0/0"),
-	v1.IPv6Protocol: netip.MustParsePrefix("::/0"),
+// clients returns the clients that the source ranges admit.
+func (i rangesIntent) clients() access.Clients {
+	if len(i.value) == 0 {
+		return access.All()
+	}
+	return i.value
 }
+
+func hasIPv6Internet(clients access.Clients) bool { return slices.ContainsFunc(clients, IPv6Internet) }
 
 // blocksSomeClients reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone
 // blocks all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
 func (i rangesIntent) blocksSomeClients(families ...v1.IPFamily) bool {
-	return slices.ContainsFunc(families, func(family v1.IPFamily) bool {
-		return !slices.Contains(i.prefixesForFamilies(family), anyAddressPrefix[family])
-	})
+	return !i.clients().HasAll(families...)
 }
 
 // prefixesForFamilies returns the source ranges of the given IP families, or their /0 prefixes if the Service has no
 // ranges. The result is empty if all ranges belong to another family. That allows no client, and must never be treated
 // as allowing all.
 func (i rangesIntent) prefixesForFamilies(families ...v1.IPFamily) []netip.Prefix {
-	all := i.value
-	if len(all) == 0 {
-		all = []netip.Prefix{anyAddressPrefix[v1.IPv4Protocol], anyAddressPrefix[v1.IPv6Protocol]}
-	}
-	return lists.Filter(all, func(p netip.Prefix) bool { return slices.Contains(families, familyOf(p.Addr())) })
+	return i.clients().In(families...)
 }
 
 // Confined returns a copy of the intent that allows only internal clients. It is for an internal Service whose load

@@ -15,6 +15,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/tree"
@@ -230,7 +231,7 @@ func (r *resolver) warnIfFamilyHasNoRanges() {
 	for _, family := range r.families {
 		published := len(r.vipFamilies) > 1 && slices.Contains(r.vipFamilies, family)
 		if published && len(r.ranges.prefixesForFamilies(family)) == 0 {
-			r.warn(AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.key, family, family, anyAddressPrefix[family])
+			r.warn(AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.key, family, family, access.AnyAddress[family])
 		}
 	}
 }
@@ -256,7 +257,7 @@ func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, ports []port
 			checked.Insert(filter)
 			for _, p := range lists.Pointers(ports) {
 				for _, number := range r.memberPortNumbers(p) {
-					flow := neutron.FlowTo(string(p.key.Transport), number, anyAddressPrefix[family])
+					flow := neutron.FlowTo(string(p.key.Transport), number, access.AnyAddress[family])
 					found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 				}
 			}

@@ -154,11 +154,10 @@ func (r *resolver) liftsProtection(p *portIntent) bool {
 	if l.Protocol == tree.TerminatedHTTPS && p.listenerProtocol != tree.TerminatedHTTPS && !manualTLS {
 		return true
 	}
-	restricted := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(r.vipFamilies...)
-	if r.managedGroupEnforcesRanges() {
-		rules := r.managedRulesOf(p)
-		restricted = len(rules) > 0 && !slices.ContainsFunc(rules, func(rule neutron.GroupRule) bool { return rule.Remote().Bits() == 0 })
-	}
+	clients := r.currentClients(p)
+	// A managed group has no rules for an IP family that the members lack.
+	families := lists.Filter(r.vipFamilies, func(family v1.IPFamily) bool { return !r.managedGroupEnforcesRanges() || len(clients.In(family)) > 0 })
+	restricted := !clients.HasAll(families...)
 	return restricted && !r.restrictsClients(p) && !r.ipv4Restriction.appliesTo(p)
 }
 
