@@ -173,7 +173,7 @@ func (w *world) expectQuiet(promise, when string, do func(), d time.Duration) {
 
 // judgeRest returns the first promise that does not hold.
 func (w *world) judgeRest(n network) *breach {
-	if b := cmp.Or(w.judgeServices(n.booted()), w.judgePools(n), w.judgeRepaired(n), w.judgeRoutes(n), w.judgeLeaks(n), w.judgeAdopted(n), w.judgeConditions(n), w.judgeDeclaredIDs(n)); b != nil {
+	if b := cmp.Or(w.judgeServices(n.booted()), w.judgePools(n), w.judgeRepaired(n), w.judgeRoutes(n), w.judgeLeaks(n), w.judgeAdopted(n), w.judgeConditions(n), w.judgeDeclaredIDs(n), n.judgeAccess()); b != nil {
 		return b
 	}
 	// Nothing shows that an amphora is dead until a change fails, or that the removal of a pool's last member has failed.

@@ -60,7 +60,7 @@ func TestServiceStops(t *testing.T) {
 		"": {
 			plan.UpdateLoadBalancer{Tags: []string{"tag"}}, plan.CreateListener{}, plan.DeletePool{ID: "unused"}, removeMember("10.0.0.9"), removeMember("10.0.0.2"),
 			listener(tree.ListenerSettings{AllowedCIDRs: []string{"10.0.0.0/8"}, TimeoutClientData: new(200)}), pool(tree.PoolSettings{}),
-			plan.DeleteRule{Rule: rule}, plan.CreateRules{Rules: []neutron.RuleMatch{{PortMin: 30080, PortMax: 30080}}},
+			plan.DeleteRule{Rule: rule}, plan.CreateRules{Rules: []neutron.RuleMatch{{EtherType: "IPv4", PortMin: 30080, PortMax: 30080}}},
 			removeMember("10.0.0.3"),
 		},
 		"a new load balancer":     {plan.CreateLoadBalancer{}},
