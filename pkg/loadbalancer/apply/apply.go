@@ -15,6 +15,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/keylock"
 	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/cloudapi"
@@ -38,6 +39,8 @@ type Applier struct {
 	// Serial is true if the provider requires a separate API call for each member.
 	Serial bool
 	ports  portWriter
+	// ruleQuota is held by a step that creates as many rules as fit, so that it cannot take the room that another one has freed.
+	ruleQuota keylock.Mutex
 	// logMemberWriteDeniedOnce ensures that a missing permission to write individual members is logged only once.
 	logMemberWriteDeniedOnce sync.Once
 }

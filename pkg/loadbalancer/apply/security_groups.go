@@ -3,12 +3,15 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
@@ -19,8 +22,7 @@ func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) 
 	case plan.CreateSecurityGroup:
 		return r.createSecurityGroup(ctx, s)
 	case plan.CreateRules:
-		r.wroteRules = true
-		return r.Cloud.CreateRules(ctx, r.groupID(s.Group), s.Description, s.Rules)
+		return r.createRules(ctx, s)
 	case plan.DeleteRule:
 		return r.deleteRule(ctx, s.ID)
 	case plan.DeleteDefaultRule:
@@ -64,6 +66,42 @@ func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityG
 		created.Rules = created.Rules[1:]
 	}
 	r.Inventory.Groups.Put(created)
+	return nil
+}
+
+// createRules creates the rules in one call. If the quota refuses that, it creates as many as fit, provided that the step allows it.
+func (r *jobRun) createRules(ctx context.Context, s plan.CreateRules) error {
+	r.wroteRules = true
+	create := func(rules []neutron.RuleMatch) error {
+		return r.Cloud.CreateRules(ctx, r.groupID(s.Group), s.Description, rules)
+	}
+	if !s.AsManyAsFit {
+		return create(s.Rules)
+	}
+	unlock, err := r.ruleQuota.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := create(s.Rules); !errors.Is(err, cloud.ErrQuota) {
+		return err
+	}
+	for waiting, obsolete := s.Rules, s.Replaces; len(waiting) > 0; {
+		switch err := create(waiting[:1]); {
+		case err == nil:
+			waiting = waiting[1:]
+		case !errors.Is(err, cloud.ErrQuota):
+			return err
+		case len(obsolete) == 0:
+			ranges := lists.Unique(lists.Map(waiting, func(rule neutron.RuleMatch) string { return rule.RemotePrefix }))
+			return fmt.Errorf("the clients in %s wait for a higher quota: %w", strings.Join(lists.Abridged(ranges, 10), ", "), err)
+		default:
+			if err := r.deleteRule(ctx, obsolete[0]); err != nil {
+				return err
+			}
+			obsolete = obsolete[1:]
+		}
+	}
 	return nil
 }
 

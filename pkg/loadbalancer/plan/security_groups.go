@@ -71,12 +71,39 @@ func (pl *planner) createMissingRules(group *neutron.SecurityGroup) (steps []ste
 			missing.Delete(r.RuleMatch, withExplicitRemote(r))
 		}
 		if len(missing) > 0 {
-			steps = append(steps, CreateRules{Group: GroupRef{ID: group.ID}, Description: description, Rules: slices.SortedFunc(maps.Keys(missing), neutron.RuleMatch.Compare)})
+			create := CreateRules{Group: GroupRef{ID: group.ID}, Description: description, Rules: slices.SortedFunc(maps.Keys(missing), neutron.RuleMatch.Compare)}
+			steps = append(steps, pl.allowPartialCreation(create, group))
 		}
 	}
 	create(pl.desired.SecurityGroup.Rules, pl.desired.Cluster.Tag())
 	create(replyRules(pl.desired.SecurityGroup, group), tree.ReplyRuleDescription(pl.desired.Cluster))
 	return steps
+}
+
+// allowPartialCreation returns the step in a form that serves as many clients as the quota of rules allows, if the desired group
+// has FirstSources. Those come first, so that each port can exchange its open rule for one of them.
+func (pl *planner) allowPartialCreation(create CreateRules, group *neutron.SecurityGroup) CreateRules {
+	first := pl.desired.SecurityGroup.FirstSources
+	if len(first) == 0 {
+		return create
+	}
+	isFirst := func(r neutron.RuleMatch) bool { return slices.Contains(first, r.RemotePrefix) }
+	slices.SortStableFunc(create.Rules, func(a, b neutron.RuleMatch) int {
+		return cmp.Or(cmp.Compare(a.EtherType, b.EtherType), cmp.Compare(a.RemotePrefix, b.RemotePrefix))
+	})
+	create.Rules = append(lists.Filter(create.Rules, isFirst), slices.DeleteFunc(create.Rules, isFirst)...)
+	create.AsManyAsFit = true
+	sources, others := pl.deleteObsoleteRules(group)
+	for _, s := range slices.Concat(sources, others) {
+		obsolete, _ := s.(DeleteRule)
+		if slices.ContainsFunc(create.Rules, func(r neutron.RuleMatch) bool {
+			r.RemotePrefix = obsolete.Rule.RemotePrefix
+			return r == obsolete.Rule
+		}) {
+			create.Replaces = append(create.Replaces, obsolete.ID)
+		}
+	}
+	return create
 }
 
 // withExplicitRemote returns what a rule matches, with a prefix for all addresses if it names no remote. Neutron rejects

@@ -164,6 +164,10 @@ type (
 		Group       GroupRef
 		Description string
 		Rules       []neutron.RuleMatch
+		// AsManyAsFit is true if the rules are created one by one, in their order, when the quota has no room for all.
+		// The obsolete rules with the IDs in Replaces are then deleted as the room is needed.
+		AsManyAsFit bool
+		Replaces    []string
 	}
 	// DeleteRule removes one rule.
 	DeleteRule struct {

@@ -30,6 +30,8 @@ type accessLeak struct {
 	certain bool
 	// public is true if clients outside private networks can get through.
 	public bool
+	// host is set if the cause is a rule for one private host, such as a bastion.
+	host netip.Prefix
 }
 
 // worseLeak returns the more severe of two leaks: public outranks private, and certain outranks possible. In a tie, it
@@ -123,6 +125,9 @@ func (r *resolver) checkSourceRangesEnforced() {
 	if found.cause == causeNoSecurityGroups {
 		advice = "remove it, and restrict the clients in the application"
 	}
+	if found.host.IsValid() {
+		advice = fmt.Sprintf("if that host may connect, add %s to %s; otherwise %s", found.host, key, advice)
+	}
 	switch {
 	case found.cause == "":
 		r.warnIfFamilyHasNoRanges()
@@ -189,7 +194,7 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []port
 func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
 	if !r.isPubliclyReachable(family) {
 		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.prefixesForFamilies(family)) })
-		return accessLeak{cause: found.cause, certain: found.certain && !allPrivate && !r.allowsAllOnlyInOtherFamily(family)}
+		return accessLeak{cause: found.cause, host: found.host, certain: found.certain && !allPrivate && !r.allowsAllOnlyInOtherFamily(family)}
 	}
 	if r.allowsAllOnlyInOtherFamily(family) {
 		return accessLeak{cause: found.cause}
@@ -283,7 +288,11 @@ func (r *resolver) findLeakInRules(filter *neutron.Filter, flow neutron.Flow, is
 	if decision == neutron.Unseen {
 		return accessLeak{cause: fmt.Sprintf("%s allows address group %s to reach %s", where, rule.RemoteAddressGroupID, flow)}
 	}
-	return accessLeak{cause: fmt.Sprintf("%s allows %s to reach %s", where, rule.Remote, flow), certain: true}
+	found := accessLeak{cause: fmt.Sprintf("%s allows %s to reach %s", where, rule.Remote, flow), certain: true}
+	if rule.Remote.IsSingleIP() && neutron.Unrouted(rule.Remote) {
+		found.host = rule.Remote
+	}
+	return found
 }
 
 // isManagedRule reports whether the controller manages the rule for a Service of this cluster. Such a rule does not

@@ -66,11 +66,23 @@ func (r *resolver) resolveSecurityGroup() {
 	}
 	slices.SortFunc(desired.Rules, neutron.RuleMatch.Compare)
 	desired.Rules = slices.Compact(desired.Rules)
+	if limited := r.needsIPv4Restriction() || r.restrictsIPv6(); limited && r.caps.Provider == tree.OVN && r.hasIngress {
+		desired.FirstSources = r.sourcesWithNodes(desired.Rules)
+	}
 	members, others := r.nodeNeutronPorts(families)
 	desired.PortIDs = filteredPortIDs(members)
 	if slices.ContainsFunc(lists.Pointers(r.facts.Groups), r.hasUnmanagedRule) {
 		desired.OtherPortIDs = filteredPortIDs(others)
 	}
+}
+
+// sourcesWithNodes returns the remote prefixes of the rules that include the address of a node.
+func (r *resolver) sourcesWithNodes(rules []neutron.RuleMatch) []string {
+	sources := lists.Unique(lists.Map(rules, func(rule neutron.RuleMatch) string { return rule.RemotePrefix }))
+	return lists.Filter(sources, func(source string) bool {
+		prefix := neutron.ParseRange(source)
+		return slices.ContainsFunc(r.backends, func(b backend) bool { return neutron.Within(neutron.ParseRange(b.address), prefix) })
+	})
 }
 
 // filteredPortIDs returns the sorted IDs of the ports that are known and have port security.

@@ -36,6 +36,9 @@ type Desired struct {
 	AdmittedPorts []Key
 	// Refusal explains why the other ports of the Service have no listener in Balancer, or is nil.
 	Refusal error
+	// ClientLimit explains to the user why a public address admits only internal clients although the Service lists no source
+	// ranges, and how to change that. It is empty if the controller applies no such limit.
+	ClientLimit string
 
 	// ObsoleteTags are removed from the Service's own load balancer.
 	ObsoleteTags []string
@@ -120,6 +123,9 @@ type DesiredFloatingIP struct {
 type DesiredSecurityGroup struct {
 	Name, Description string
 	Rules             []neutron.RuleMatch // sorted
+	// FirstSources are the remote prefixes of the rules that come first if the quota has no room for all. If the list is empty,
+	// the missing rules are created together or not at all.
+	FirstSources []string
 	// PortIDs are the sorted IDs of the member nodes' ports that must have the security group. The group is removed
 	// from every other port.
 	PortIDs []string
