@@ -25,6 +25,7 @@ import (
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/secrets"
 	"underlay/pkg/loadbalancer/signals"
@@ -150,7 +151,7 @@ func (f *serviceFacts) isCosmetic(s step.Step) bool {
 		failing := latestMessage(f.warnings.Value, "SyncLoadBalancerFailed") != "" // if Octavia rejects a tag, all later steps are blocked
 		return s.VIPSecurityGroupIDs == nil && !failing
 	case plan.UpdateListener:
-		if l := f.listener(s.Key); l != nil && len(l.Settings.AllowedCIDRs) == 0 && len(f.sourceRanges()) == 0 && f.assignment.FloatingIP == "" {
+		if l := f.listener(s.Key); l != nil && len(l.Settings.AllowedCIDRs) == 0 && len(access.All().At(f.balancer.Value).Beyond(access.Listed(s.Settings.AllowedCIDRs))) == 0 {
 			s.Settings.AllowedCIDRs = nil // no limit is the same as all addresses
 		}
 		return s.Pool == nil && reflect.ValueOf(s.Settings).IsZero()

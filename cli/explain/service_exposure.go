@@ -5,10 +5,13 @@ import (
 	"net/netip"
 	"slices"
 
+	v1 "k8s.io/api/core/v1"
+
 	"underlay/cli/snapshot"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -20,32 +23,37 @@ func (f *serviceFacts) mustBlockInternet(vip tree.VIP) bool {
 	if !f.internal() || !spec.GlobalIPv6(address) {
 		return false
 	}
-	return len(f.sourceRanges()) == 0 || spec.StaysConfined(f.service)
+	return len(f.sourceRanges()) == 0 || spec.LimitsClients(f.service, v1.IPv6Protocol)
 }
 
-// requiredClients returns the client CIDRs that must be able to reach a VIP.
-func (f *serviceFacts) requiredClients(vip tree.VIP) []netip.Prefix {
-	clients := f.sourceRangesInFamily(parsePrefix(vip.Address))
-	if !f.mustBlockInternet(vip) {
-		return clients
+// requiredClients returns the clients that must be able to reach a port: those of the source ranges that the controller manager
+// means to admit. If no dry run says which those are, and the controller manager may limit them, only the VIP's subnet is required.
+func (f *serviceFacts) requiredClients(key tree.Key) access.Clients {
+	requested := access.Listed(access.SourceRanges(f.service)).At(f.balancer.Value)
+	if intended := f.preview.Value.Clients[key]; intended.Complete {
+		return requested.Intersect(intended.Clients)
 	}
-	return lists.Filter(append(clients, f.cidr(vip.SubnetID)), func(p netip.Prefix) bool { return p.IsValid() && !spec.IPv6Internet(p) })
+	for _, vip := range f.vips() {
+		address := parsePrefix(vip.Address)
+		mayBeLimited := f.internal() && neutron.PublicIPv4(address) || address.Addr().Is4() && spec.LimitsClients(f.service, v1.IPv4Protocol)
+		if f.mustBlockInternet(vip) || mayBeLimited && len(f.sourceRanges()) == 0 {
+			requested = lists.Filter(requested, func(p netip.Prefix) bool { return !sameFamily(p, address) || p.Bits() > 0 && !spec.IPv6Internet(p) })
+			requested = access.Union(append(requested, f.cidr(vip.SubnetID))...)
+		}
+	}
+	return requested
 }
 
 // listenerExposureHop checks whether the listener allows clients that the Service does not allow. It ignores allowed
 // CIDRs that the controller manager will correct, because planHop reports those.
 func (f *serviceFacts) listenerExposureHop(l *tree.Listener) Hop {
-	b := f.balancer.Value
-	if b.Provider == tree.OVN || len(b.VIPSecurityGroupIDs) > 0 { // security groups restrict the clients instead
+	admitted := access.Admitted(f.balancer.Value, l, access.Groups{})
+	if admitted.By != access.AllowedCIDRs {
 		return ok(hopListeners)
 	}
 	for _, vip := range f.vips() {
 		address := parsePrefix(vip.Address)
-		allowed := parsePrefixes(l.Settings.AllowedCIDRs)
-		if len(allowed) == 0 {
-			allowed = []netip.Prefix{allAddresses(address)}
-		}
-		for _, p := range allowed {
+		for _, p := range admitted.Clients {
 			evidence := fmt.Sprintf("%s allows clients from %s on %s", l.Key(), p, vip.Address)
 			switch {
 			case !sameFamily(p, address):

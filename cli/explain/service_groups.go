@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/utils/ptr"
 
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
@@ -102,12 +103,7 @@ func (f *serviceFacts) sources(b *backend) []netip.Prefix {
 	if f.balancer.Value.Provider != tree.OVN || f.internal() && len(f.sourceRanges()) == 0 {
 		return []netip.Prefix{f.proxySubnet(b)}
 	}
-	for _, vip := range f.vips() {
-		if sameFamily(parsePrefix(vip.Address), parsePrefix(b.member.Address)) {
-			return f.requiredClients(vip)
-		}
-	}
-	return f.sourceRangesInFamily(parsePrefix(b.member.Address))
+	return lists.Filter(f.requiredClients(b.key), allAddresses(parsePrefix(b.member.Address)).Overlaps)
 }
 
 func (f *serviceFacts) memberGroupsHop(b *backend, at *peer) Hop {

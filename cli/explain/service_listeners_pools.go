@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"underlay/internal/advice"
-	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -32,7 +32,11 @@ func (f *serviceFacts) listenersHop() Hop {
 	if len(hops) == 0 {
 		return none(hopListeners, "the Service has no ports")
 	}
-	return mergeParallel(hops)
+	h := mergeParallel(hops)
+	if limit := f.preview.Value.ClientLimit; h.State == OK && limit != "" {
+		h.Evidence += "; " + limit
+	}
+	return h
 }
 
 func (f *serviceFacts) listenerHop(key tree.Key) Hop {
@@ -66,45 +70,35 @@ func (f *serviceFacts) partInErrorFix() []text.Command {
 
 // allowedCIDRsHop checks whether the listener's allowed CIDRs include all clients that the Service allows.
 func (f *serviceFacts) allowedCIDRsHop(l *tree.Listener) Hop {
-	if !f.blocksClients(l) {
-		return ok(hopListeners)
-	}
-	evidence := l.Key().String() + " allows only " + joinTruncated(l.Settings.AllowedCIDRs)
-	if len(f.sourceRanges()) == 0 && slices.Equal(spec.NotedClients(f.service, l.Key()), l.Settings.AllowedCIDRs) {
+	evidence, allowed := l.Key().String()+" allows only "+joinTruncated(l.Settings.AllowedCIDRs), access.Listed(l.Settings.AllowedCIDRs)
+	noted := spec.NotedClients(f.service, l.Key())
+	if isManual := len(noted) > 0 && slices.Equal(noted, l.Settings.AllowedCIDRs); isManual && len(f.sourceRanges()) == 0 {
 		return broken(hopListeners, evidence,
 			"The listener had manually set allowed CIDRs when Underlay adopted it. They still apply, but the Service does not list them.",
 			"# list these clients in spec.loadBalancerSourceRanges of the Service").asWarning()
 	}
-	wanted, allowed := f.requiredClientsOfAllVIPs(), parsePrefixes(l.Settings.AllowedCIDRs)
+	if !f.blocksClients(l) {
+		return ok(hopListeners)
+	}
+	wanted := f.requiredClients(l.Key())
 	var options text.Command
 	for _, p := range wanted {
 		options = text.Commandf("%s --allowed-cidr %s", options, p)
 	}
 	repair := advice.Resets(text.Commandf("openstack loadbalancer listener set --wait%s %s", options, l.ID), "clients that only the listener allows lose access", manualDrift)
-	if len(f.sourceRanges()) == 0 && !slices.ContainsFunc(f.vips(), f.mustBlockInternet) {
+	if len(f.sourceRanges()) == 0 && wanted.Equal(access.All().At(f.balancer.Value)) {
 		repair = advice.Resets(text.Commandf("openstack loadbalancer listener unset --wait --allowed-cidrs %s", l.ID), "every client can connect", manualDrift)
 	}
 	fix := repair.Lines(f.repairTarget(serviceRepair{mends: clientsBlocked, port: l.Key(), reconciled: true}))
 	return broken(hopListeners, evidence,
 		"The listener blocks clients that the Service allows. To restrict clients, use the Service's loadBalancerSourceRanges, because the controller manager reverts manual changes.",
-		f.whenActive(fix...)...).degradedIf(slices.ContainsFunc(wanted, func(p netip.Prefix) bool { return neutron.Covered(p, allowed) }))
+		f.whenActive(fix...)...).degradedIf(len(wanted.Beyond(allowed)) < len(wanted))
 }
 
-// blocksClients reports whether a listener's allowed CIDRs lack a client that the Service allows.
+// blocksClients reports whether a listener's allowed CIDRs lack a client that the Service allows. If an internal Service has
+// a floating IP, the controller manager restricts its listeners on purpose.
 func (f *serviceFacts) blocksClients(l *tree.Listener) bool {
-	allowed := parsePrefixes(l.Settings.AllowedCIDRs)
-	// If an internal Service has a floating IP, the controller manager restricts its listeners on purpose.
-	if len(allowed) == 0 || f.assignment.FloatingIP != "" {
-		return false
-	}
-	return slices.ContainsFunc(f.requiredClientsOfAllVIPs(), func(p netip.Prefix) bool { return !neutron.Covered(p, allowed) })
-}
-
-func (f *serviceFacts) requiredClientsOfAllVIPs() (all []netip.Prefix) {
-	for _, vip := range f.vips() {
-		all = append(all, f.requiredClients(vip)...)
-	}
-	return all
+	return f.assignment.FloatingIP == "" && len(f.requiredClients(l.Key()).Beyond(access.Listed(l.Settings.AllowedCIDRs))) > 0
 }
 
 // sourceRangesInFamily returns the client CIDRs that the Service allows in the address family of address.

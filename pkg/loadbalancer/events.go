@@ -40,6 +40,9 @@ func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, 
 	if b == nil {
 		return
 	}
+	if limit := observed.desired.ClientLimit; limit != "" && observed.invalidErr == nil {
+		c.events.Event(service, signals.ClientsLimited, limit, limit)
+	}
 	// Report a failed change without waiting for the reconcile to end, because with a dead amphora each retry takes ten
 	// minutes.
 	if observed.children.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {

@@ -1,6 +1,7 @@
 package loadbalancer_test
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
@@ -205,5 +208,138 @@ func TestInternalIPv4_OperatorsPrivateRangesAreKept(t *testing.T) {
 		w.restrictPort(80, strings.Fields(privateIPv4)...)
 		pass(10 * time.Minute)
 		w.checkAllowed(80, privateIPv4)
+	})
+}
+
+var internalOVN = append([]string{"internal-lb=true"}, ovnWithGroups...)
+
+func TestInternalIPv4_InternalLBFollowsPublicNode(t *testing.T) {
+	life(t, 2, internalOVN, nil, func(t *testing.T, w *fixture, p *process) {
+		w.changeNode(1, withPublicAddress)
+		w.service("db", nil, tcp(1433))
+		pass(3 * time.Minute)
+		if !p.heard("NodePortsExposed") {
+			t.Error("no warning about the Service that stays open")
+		}
+		w.change("web", addPort(443))
+		pass(time.Minute)
+		w.leave(1)
+		p.end()
+		defer w.start().end()
+		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+		pass(5 * time.Minute)
+		w.checkNodePortClients(30080, "0.0.0.0/0")
+		w.checkNodePortClients(30443, privateIPv4)
+		w.checkNodePortClients(31433, privateIPv4)
+		w.change("web", internal)
+		pass(time.Minute)
+		w.checkNodePortClients(30080, privateIPv4)
+	})
+}
+
+func TestInternalIPv4_LimitIsReportedAndCanBeLifted(t *testing.T) {
+	for _, conf := range [][]string{nil, ovnWithGroups} {
+		inBubble(t, func(t *testing.T) {
+			w := newFixtureOnExternalNetwork(t, conf...)
+			p := w.start()
+			defer p.end()
+			w.service("web", internal)
+			pass(10 * time.Minute)
+			w.wantCondition("web", "True Served", "spec.loadBalancerSourceRanges")
+			events := lists.Filter(p.said(), func(e string) bool { return strings.Contains(e, "spec.loadBalancerSourceRanges") })
+			if len(events) != 1 || !strings.HasPrefix(events[0], "Normal ClientsLimited ") {
+				t.Errorf("got %q, want one ClientsLimited event", events)
+			}
+			w.change("web", withSourceRanges("0.0.0.0/0"))
+			pass(time.Minute)
+			w.wantCondition("web", "True Served", "")
+			if conf == nil {
+				w.checkAllowed(80, "0.0.0.0/0")
+			} else {
+				w.checkNodePortClients(30080, "0.0.0.0/0")
+			}
+		})
+	}
+}
+
+// leaveRoomForRules lowers the quota of security group rules.
+func (f *fixture) leaveRoomForRules(room int) {
+	for _, group := range f.cloud.SecurityGroups() {
+		room += len(group.Rules)
+	}
+	f.cloud.SetQuota(f.cloud.ProjectID(), "security_group_rule", room)
+}
+
+func TestInternalIPv4_NearRuleQuota(t *testing.T) {
+	for room, want := range map[int][2]string{
+		0: {"10.0.0.0/8", "10.0.0.0/8"},
+		1: {"10.0.0.0/8 172.16.0.0/12", "10.0.0.0/8"},
+		2: {"10.0.0.0/8 172.16.0.0/12", "10.0.0.0/8 172.16.0.0/12"},
+		4: {privateIPv4, privateIPv4},
+	} {
+		life(t, 2, ovnWithGroups, nil, func(t *testing.T, w *fixture, p *process) {
+			p.end()
+			if neighbor := netip.MustParsePrefix("10.0.7.7/32"); room > 0 {
+				w.expectAlways(0, true, neutron.FlowTo("tcp", 30080, neighbor), neutron.FlowTo("tcp", 30443, neighbor))
+			}
+			defer w.start().end()
+			w.leaveRoomForRules(room)
+			w.change("web", internal)
+			pass(time.Minute)
+			w.checkNodePortClients(30080, want[0])
+			w.checkNodePortClients(30443, want[1])
+			if room < 4 {
+				w.wantCondition("web", "False Failed", "192.168.0.0/16")
+			}
+			w.leaveRoomForRules(10)
+			pass(6 * time.Minute)
+			w.checkNodePortClients(30443, privateIPv4)
+			w.wantCondition("web", "True Served", "")
+		}, tcp(80), tcp(443))
+	}
+}
+
+// Services that become internal together do not take the room that the others free, in stateless groups either.
+func TestInternalIPv4_ManyServicesAtRuleQuota(t *testing.T) {
+	for _, stateless := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			w := newFixture(t, 1, configured(ovnWithGroups...))
+			w.setOwnGroup(w.portOfNode(0), stateless)
+			defer w.start().end()
+			names := []string{"a", "b", "c", "d"}
+			for i, name := range names {
+				w.service(name, nil, tcp(int32(80+i)), tcp(int32(90+i)))
+			}
+			w.settle(3 * time.Minute)
+			w.leaveRoomForRules(0)
+			for _, name := range names {
+				w.change(name, internal)
+			}
+			pass(10 * time.Minute)
+			for i := range names {
+				for _, nodePort := range []int{30080 + i, 30090 + i} {
+					w.checkNodePortClients(nodePort, "10.0.0.0/8")
+					if verdict, failed := w.nodeFilter(0).Check(neutron.FlowTo("tcp", nodePort, netip.MustParsePrefix("10.0.7.7/32"))); verdict != neutron.Admitted {
+						t.Errorf("the node does not allow %s %s", failed.Direction, failed)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestRanges_RefusalOffersPrivateHost(t *testing.T) {
+	const bastion, office = "10.200.0.5/32", "192.0.2.0/24"
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 1, configured(ovnWithGroups...))
+		w.openNodePorts(bastion)
+		p := w.start()
+		defer p.end()
+		w.service("web", withSourceRanges(office))
+		pass(time.Minute)
+		p.refusedFor("add " + bastion + " to spec.loadBalancerSourceRanges")
+		w.change("web", withSourceRanges(office, bastion))
+		w.settle(3 * time.Minute)
+		w.wantCondition("web", "True Served", "")
 	})
 }

@@ -14,9 +14,11 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // Preview describes the changes that a reconcile would make for one Service.
@@ -37,6 +39,10 @@ type Preview struct {
 	// RecreationErr explains why the Service would be refused if it were deleted and created again, or is nil. Only Plan
 	// sets it.
 	RecreationErr error
+	// Clients has the clients that each port is meant to admit. It is nil if invalid settings leave that open.
+	Clients map[tree.Key]access.Admission
+	// ClientLimit is the value of tree.Desired.ClientLimit.
+	ClientLimit string
 	// Repair describes how a broken load balancer is handled, or why a working one is being replaced. Otherwise it is empty.
 	Repair string
 }
@@ -97,6 +103,13 @@ func (c *Controller) previewService(ctx context.Context, state *serviceState, ku
 	}
 	if checkRecreation && !kube.cleaningUp {
 		p.RecreationErr = c.checkRecreation(ctx, state, observed)
+	}
+	if desired := &observed.desired; observed.reliableValues.Ranges {
+		p.Clients, p.ClientLimit = map[tree.Key]access.Admission{}, desired.ClientLimit
+		groups := access.DesiredGroup(desired.SecurityGroup)
+		for _, l := range lists.Pointers(desired.Balancer.Listeners) {
+			p.Clients[l.Key()] = access.Admitted(&desired.Balancer, l, groups)
+		}
 	}
 	p.Warnings = observed.notices
 	for _, n := range observed.notices {

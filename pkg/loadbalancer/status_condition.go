@@ -79,11 +79,15 @@ func conditionForSuccess(observed *observation) metav1.Condition {
 		return newNotReadyCondition(reasonProvisioning, observed.replacementProgress)
 	}
 	deviations := lists.Filter(observed.notices, spec.Notice.NotAsAsked)
+	limit := ""
+	if observed.desired.ClientLimit != "" {
+		limit = "; " + observed.desired.ClientLimit
+	}
 	if len(deviations) == 0 {
-		return newCondition(metav1.ConditionTrue, reasonServed, "load balancer "+observed.balancerID()+" matches the Service's configuration")
+		return newCondition(metav1.ConditionTrue, reasonServed, "load balancer "+observed.balancerID()+" matches the Service's configuration"+limit)
 	}
 	messages := lists.Map(deviations, func(n spec.Notice) string { return n.Message })
-	return newNotReadyCondition(deviations[0].Reason, strings.Join(messages, "; and "))
+	return newNotReadyCondition(deviations[0].Reason, strings.Join(messages, "; and ")+limit)
 }
 
 // reasonOfFailure returns the reason of the LoadBalancerReady condition after a failed reconcile.

@@ -242,16 +242,14 @@ func (w *world) nodePortFlows(n network) map[flow][]packet.Path {
 	return flows
 }
 
-// closesNodePorts reports whether a wish is one for which the managed group must not admit the internet.
+// closesNodePorts reports whether a wish is one for which the managed group must not admit the internet at a node's floating IP.
 func (wish wish) closesNodePorts() bool {
-	return wish.served && wish.annotatedInternal && len(wish.ranges) == 0
+	return wish.served && (wish.annotatedInternal || wish.internalByConfig) && len(wish.ranges) == 0
 }
 
-// mayStayOpenAtNodes reports whether an internal Service was inherited, or was internal only by cloud.conf. Its managed
-// group has then admitted clients that nobody knows.
-func (w *world) mayStayOpenAtNodes(name string) bool {
-	return w.adopted[name] || slices.ContainsFunc(w.wishes[name], func(wish wish) bool { return wish.internal && !wish.annotatedInternal })
-}
+// mayStayOpenAtNodes reports whether an internal Service was inherited. Its managed group has then admitted clients that
+// nobody knows.
+func (w *world) mayStayOpenAtNodes(name string) bool { return w.adopted[name] }
 
 // judgeNodePortsOpened: a write does not open an internal Service to the internet at a node's floating IP.
 func (w *world) judgeNodePortsOpened(before, after network) *breach {
@@ -268,7 +266,7 @@ func (w *world) judgeNodePortsOpened(before, after network) *breach {
 func (w *world) judgeNodePorts(n network) *breach {
 	for _, f := range missing(w.nodePortFlows(n), nil) {
 		s := n.service(f.service)
-		if !wishOf(s).closesNodePorts() {
+		if !w.wish(s).closesNodePorts() {
 			continue
 		}
 		if !w.nodesAdmitAll() && !w.mayStayOpenAtNodes(f.service) {

@@ -27,8 +27,8 @@ type wish struct {
 	address, port, selector string
 	ranges                  []string
 	ports                   []v1.ServicePort
-	// annotatedInternal: the Service itself asks to be internal, and not only cloud.conf.
-	annotatedInternal bool
+	// annotatedInternal: the Service itself asks to be internal. internalByConfig: cloud.conf does.
+	annotatedInternal, internalByConfig bool
 	// reencrypt: the Service asks for TLS to its members. proxy: it asks for the PROXY protocol.
 	reencrypt, proxy bool
 	misspelled       misspelled
@@ -62,7 +62,7 @@ func (w *world) wish(s *v1.Service) wish {
 		wish.limit = w.limitOf(s)
 	}
 	if s != nil && w.internal {
-		wish.internal, wish.misspelled.internal = true, false
+		wish.internal, wish.internalByConfig, wish.misspelled.internal = true, true, false
 	}
 	if address := shownIn(s, v1.IPv4Protocol); wish.misspelled.internal && address != "" && !public(address) {
 		wish.internal = true // it stays as it is

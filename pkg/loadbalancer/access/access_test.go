@@ -92,6 +92,13 @@ func TestClients_Beyond(t *testing.T) {
 	}
 }
 
+func TestClients_Intersect(t *testing.T) {
+	a, b := access.Listed([]string{"10.0.0.0/8", "192.0.2.0/25", "fc00::/7"}), access.Listed([]string{"10.1.0.0/16", "192.0.2.0/24"})
+	if got, want := a.Intersect(b).String(), "10.1.0.0/16, 192.0.2.0/25"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestSourceRanges(t *testing.T) {
 	for _, c := range []struct{ field, annotation, want string }{
 		{"", " ", "0.0.0.0/0, ::/0"},

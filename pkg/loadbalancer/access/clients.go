@@ -66,10 +66,17 @@ func (c Clients) At(b *tree.Balancer) Clients {
 // Beyond returns the prefixes of c that have a client that other lacks. A change from before to after admits more
 // clients if after.Beyond(before) is not empty, and blocks some if before.Beyond(after) is not.
 func (c Clients) Beyond(other Clients) Clients {
-	return lists.Filter(c, func(p netip.Prefix) bool {
-		_, listed := slices.BinarySearchFunc(other, p, netip.Prefix.Compare)
-		return !listed && !neutron.Covered(p, other)
-	})
+	return lists.Filter(c, func(p netip.Prefix) bool { return !other.covers(p) })
+}
+
+// Intersect returns the clients that are in both sets.
+func (c Clients) Intersect(other Clients) Clients {
+	return Union(slices.Concat(lists.Filter(c, other.covers), lists.Filter(other, c.covers))...)
+}
+
+func (c Clients) covers(p netip.Prefix) bool {
+	_, listed := slices.BinarySearchFunc(c, p, netip.Prefix.Compare)
+	return listed || neutron.Covered(p, c)
 }
 
 // Equal reports whether both sets have the same clients.

@@ -35,6 +35,11 @@ var (
 		Advice: "If this cluster allocated the address and you no longer need it, release it with `openstack floating ip delete ADDRESS`. " +
 			"You cannot get the same address again. If this cluster did not allocate it, ask its owner.",
 	}
+	ClientsLimited = telemetry.Event{
+		Reason: "ClientsLimited", Type: v1.EventTypeNormal, Object: "Service",
+		Meaning: "An internal Service without source ranges could be reached at a public address, so Underlay [allows only internal clients](../how-to/expose-a-service.md#internal-load-balancer).",
+		Advice:  "If other clients must connect, list all clients in `spec.loadBalancerSourceRanges`. `0.0.0.0/0` and `::/0` allow everyone.",
+	}
 	ExternalIPsIgnored = telemetry.Event{
 		Reason: "ExternalIPsIgnored", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired, Harm: telemetry.NoLoss,
 		Meaning: "The Service got a new floating IP, because `spec.externalIPs` does not select one. Envoy Gateway copies `spec.addresses` of a Gateway to that field.",
@@ -148,6 +153,6 @@ var (
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
 	NotSynced, Gone, AddressChanged, StatusOverwritten, FloatingIPKept, NameTaken, Failed, Replaced, NotReplaced, ManualSettingsNoted, AdoptionPaused, Incomplete,
-	MembersRefused, Unhealthy, Repaired, RepairedRepeatedly, GroupRestored, Exposed, ExternalIPsIgnored, AnnotationOverwritten,
+	MembersRefused, Unhealthy, Repaired, RepairedRepeatedly, GroupRestored, Exposed, ClientsLimited, ExternalIPsIgnored, AnnotationOverwritten,
 	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
 }, spec.Events)

@@ -56,7 +56,7 @@ var (
 		Advice: "Connect the subnet to a router with an external gateway, and wait up to 30 minutes. Alternatively, set `floating-network-id` or make the Service internal."})
 	OnExternalNetwork = declareWarning(telemetry.Event{Reason: "OnExternalNetwork", Harm: telemetry.NoLoss,
 		Meaning: "The Service is internal, but its load balancer is on an external network or a shared network with public addresses, and allows all clients there. " +
-			"A shared network may also be private, so the Service stays ready there.",
+			"The Service stays ready if its source ranges allow all clients, or if the network is only shared and so may be private.",
 		Advice: "Set `spec.loadBalancerSourceRanges`, or recreate the Service with the `subnet-id` of a private network. If the Service should be public, remove the internal annotation."})
 	OpenAtGlobalAddress = declareWarning(telemetry.Event{Reason: "OpenAtGlobalAddress", Harm: telemetry.NoLoss,
 		Meaning: "An internal Service has a global IPv6 address and no source ranges in effect, so it may be publicly reachable.",

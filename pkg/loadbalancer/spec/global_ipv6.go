@@ -141,7 +141,7 @@ func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
 	allowed := ranges.prefixesForFamilies(v1.IPv4Protocol)
 	for _, requested := range ranges.prefixesForFamilies(v1.IPv6Protocol) {
 		if IPv6Internet(requested) {
-			allowed = append(allowed, intersect(requested, internal)...)
+			allowed = append(allowed, access.Union(internal...).Intersect(access.Union(requested))...)
 		} else {
 			allowed = append(allowed, requested)
 		}

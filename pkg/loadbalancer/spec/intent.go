@@ -105,6 +105,9 @@ type Intent struct {
 	// anyNodeInitialized is true if any node is initialized, even one that is excluded from load balancers. It is set
 	// only if nodes is empty.
 	anyNodeInitialized bool
+	// anyNodePublic is true if cloud.conf sets internal-lb and any node has a public IPv4 address, even one that is
+	// excluded from load balancers.
+	anyNodePublic bool
 	// unroutedPods lists the pods whose address is not routed to their node, whether or not they become members.
 	unroutedPods []unroutedPod
 	// affinitySeconds is the session affinity timeout, or 0 without session affinity.

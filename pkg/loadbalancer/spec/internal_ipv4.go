@@ -10,6 +10,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -45,17 +47,43 @@ func (r *resolver) listenerRanges(p *portIntent) rangesIntent {
 	return r.ipv4Restriction.applyTo(p, r.ranges)
 }
 
-// requestsInternalIPv4 reports whether only internal clients should reach the Service over IPv4. On the default subnet,
-// internal-lb in cloud.conf often means only that the cloud has no floating IPs, so it does not request that.
+// requestsInternalIPv4 reports whether only internal clients should reach the Service over IPv4.
+//
+// On the default subnet, internal-lb in cloud.conf often means only that the cloud has no floating IPs. It therefore requests
+// that only for a private VIP, and only once a node has had a public address.
 func (r *resolver) requestsInternalIPv4() bool {
-	if !r.internal || !slices.Contains(r.vipFamilies, v1.IPv4Protocol) {
+	switch {
+	case !r.internal || !slices.Contains(r.vipFamilies, v1.IPv4Protocol):
+		return false
+	case !r.isInternalOnlyByConfig():
+		return true
+	default:
+		return r.publicIPv4Network() == "" && (r.anyNodePublic || r.hadIPv4Restriction())
+	}
+}
+
+// isInternalOnlyByConfig reports whether internal-lb in cloud.conf makes the Service internal, and its annotations neither
+// repeat that nor move it from the default subnet.
+func (r *resolver) isInternalOnlyByConfig() bool {
+	if !r.config.InternalLB || r.annotations.boolean(internalLB, false).value {
 		return false
 	}
-	if !r.config.InternalLB || r.annotations.boolean(internalLB, false).value {
-		return true
-	}
 	subnet := r.facts.subnet(r.ipv4VIPSubnet())
-	return r.vip.placementAnnotationKey() != "" && (subnet == nil || !r.isDefaultVIPSubnet(subnet.NetworkID, subnet.ID))
+	return r.vip.placementAnnotationKey() == "" || subnet != nil && r.isDefaultVIPSubnet(subnet.NetworkID, subnet.ID)
+}
+
+// hadIPv4Restriction reports whether the managed security group allowed only internal clients at the last reconcile. Without
+// a record of that, the group shows it.
+func (r *resolver) hadIPv4Restriction() bool {
+	if !r.managedGroupEnforcesRanges() || r.lastApplied.OpenIPv4Ports.HasValue() {
+		return r.managedGroupEnforcesRanges() && restrictsIPv4(&r.lastApplied)
+	}
+	return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return listsPrivateIPv4Ranges(r.currentClients(p)) })
+}
+
+// listsPrivateIPv4Ranges reports whether the clients look like the controller's restriction to internal IPv4 clients.
+func listsPrivateIPv4Ranges(clients access.Clients) bool {
+	return !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol), func(p netip.Prefix) bool { return !slices.Contains(clients, p) })
 }
 
 // publicIPv4Network returns the ID of the public network in which the IPv4 VIP is or could be allocated, or "".
@@ -87,12 +115,16 @@ func (r *resolver) needsIPv4Restriction() bool {
 // findOpenIPv4Ports returns the ports of a Service that stay open although needsIPv4Restriction is true.
 func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
 	last, open := &r.lastApplied, map[tree.Key]bool{}
-	if !r.wasPublished() || !last.OpenIPv4Ports.HasValue() && r.wasExternal() {
+	newlyRequested := !last.OpenIPv4Ports.HasValue() && r.wasExternal() || last.InternalByConfig.HasValue() && !r.isInternalOnlyByConfig()
+	if !r.wasPublished() || newlyRequested {
 		return open
 	}
 	recorded, lost := last.OpenIPv4Ports.Value().Items(), r.hasIngress && len(r.ownListeners()) == 0
+	wasExempt := r.wasExemptFromIPv4Restriction()
 	for _, p := range lists.Pointers(r.ports) {
 		switch isOpen := r.currentClients(p).HasAll(v1.IPv4Protocol); {
+		case wasExempt:
+			open[p.key] = isOpen || len(r.facts.Groups) == 0 && r.serves(p)
 		case last.OpenIPv4Ports.HasValue() && (r.hasIngress || isOpen):
 			open[p.key] = slices.Contains(recorded, p.key.String())
 		case lost && !r.managedGroupEnforcesRanges():
@@ -102,6 +134,13 @@ func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
 		}
 	}
 	return open
+}
+
+// wasExemptFromIPv4Restriction reports whether the Service needs the restriction although it has not changed: it was
+// internal only by cloud.conf and had no source ranges, and a node has got a public address or Underlay was upgraded.
+func (r *resolver) wasExemptFromIPv4Restriction() bool {
+	unchanged := r.hadProtection(string(config.Internal)) && !r.hadProtection(string(config.SourceRanges))
+	return unchanged && r.lastApplied.OpenIPv4Ports.Is(stored.Unrestricted) && r.isInternalOnlyByConfig()
 }
 
 // wasExternal reports whether the Service has become internal since the last reconcile.
@@ -124,6 +163,9 @@ func (r *resolver) recordOpenIPv4Ports(applied *stored.Settings) {
 		open := r.findOpenIPv4Ports()
 		ports := lists.Map(lists.Filter(r.ports, func(p portIntent) bool { return open[p.key] }), func(p portIntent) string { return p.key.String() })
 		applied.OpenIPv4Ports.Set(cmp.Or(stored.ListOf(ports), stored.NoPort))
+		if r.isInternalOnlyByConfig() {
+			applied.InternalByConfig.Set(stored.On)
+		}
 		if len(ports) == 0 && r.listenersCanRestrictClients() && !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 			applied.LimitedBy.Set(stored.ByListeners)
 		}
@@ -215,11 +257,7 @@ func isNarrowerThanIPv4Internet(remote netip.Prefix) bool { return remote.Bits()
 // checksPublicNodePorts reports whether the NodePorts of an internal Service have to be checked, because ovn needs rules
 // for the clients' own addresses, and a node has a public address.
 func (r *resolver) checksPublicNodePorts() bool {
-	return r.caps.Provider == tree.OVN && !r.hasSourceRanges && r.requestsInternalIPv4() && slices.ContainsFunc(r.nodes, func(n node) bool { return n.publicIPv4Address() != "" })
-}
-
-func (n node) publicIPv4Address() string {
-	return cmp.Or(lists.Filter(n.addresses, func(address string) bool { return neutron.PublicIPv4(neutron.ParseRange(address)) })...)
+	return r.caps.Provider == tree.OVN && !r.hasSourceRanges && r.requestsInternalIPv4() && slices.ContainsFunc(r.nodes, func(n node) bool { return publicIPv4Address(n.object) != "" })
 }
 
 // warnAboutPublicNodePorts warns if the internet can reach an internal Service at the public address of a member.
@@ -228,7 +266,7 @@ func (r *resolver) warnAboutPublicNodePorts() {
 		return
 	}
 	const message = "the Service is internal, but all clients can reach its NodePorts at the public addresses of nodes, such as %s: %s"
-	address := lists.First(r.nodes, func(n node) bool { return n.publicIPv4Address() != "" }).publicIPv4Address()
+	address := cmp.Or(lists.Map(r.nodes, func(n node) string { return publicIPv4Address(n.object) })...)
 	if leak := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, r.ports, isNarrowerThanIPv4Internet); leak.certain {
 		r.addAdvice(NodePortsExposed, message, address, leak.cause+"; allow only private ranges there, or remove the nodes' public addresses")
 	} else if r.managedGroupEnforcesRanges() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
@@ -243,6 +281,5 @@ func (m manualRanges) controllerRestrictedIPv4(l *tree.Listener) bool {
 	if !restrictsIPv4(&m.builder.lastApplied) || slices.Contains(open.Value().Items(), port) || m.allowed[port] != "" {
 		return false
 	}
-	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).value
-	return !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol), func(p netip.Prefix) bool { return !slices.Contains(allowed, p) })
+	return listsPrivateIPv4Ranges(access.Listed(l.Settings.AllowedCIDRs))
 }

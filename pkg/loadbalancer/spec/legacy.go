@@ -100,9 +100,3 @@ func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
 	allowsPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
 	return allowsPrivate && !hasIPv6Internet(allowed.clients()) && l.Protocol != tree.Prometheus
 }
-
-// StaysConfined reports whether the controller blocks the IPv6 internet on some ports of a Service, regardless of the
-// source ranges, because Underlay 0.3.0 blocked it there and the upgrade preserved that restriction.
-func StaysConfined(service *v1.Service) bool {
-	return Input{Service: service}.lastApplied().ConfinedPorts.HasValue()
-}

@@ -88,6 +88,7 @@ func (intent *Intent) readNodes(s annotationScope, in Input) {
 			intent.nodes = append(intent.nodes, member)
 		}
 	}
+	intent.anyNodePublic = in.Config.InternalLB && slices.ContainsFunc(in.Nodes, func(n *v1.Node) bool { return publicIPv4Address(n) != "" })
 	if len(intent.nodes) == 0 {
 		intent.noNodesReason = explainNoNodes(in.Nodes, selector)
 		intent.anyNodeInitialized = slices.ContainsFunc(in.Nodes, isInitialized)
@@ -162,6 +163,16 @@ func newNode(n *v1.Node) node {
 		}
 	}
 	return out
+}
+
+// publicIPv4Address returns the first IPv4 address of a node that can be routed on the internet, or "".
+func publicIPv4Address(n *v1.Node) string {
+	for _, a := range n.Status.Addresses {
+		if isIP := a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP; isIP && neutron.PublicIPv4(neutron.ParseRange(a.Address)) {
+			return canonicalIP(a.Address)
+		}
+	}
+	return ""
 }
 
 func (n node) addressesOf(family v1.IPFamily) []string {

@@ -95,7 +95,7 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 		if private(requested) {
 			allowed = append(allowed, requested)
 		} else {
-			allowed = append(allowed, intersect(requested, internal)...)
+			allowed = append(allowed, access.Union(internal...).Intersect(access.Union(requested))...)
 		}
 	}
 	if len(allowed) == 0 {

@@ -113,14 +113,3 @@ func (r *resolver) clusterAddresses() *neutron.Inside {
 	in.Subnets = cidrsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return subnets.Has(s.ID) || r.subnetHasNodeAddress(s) }))
 	return in
 }
-
-// intersect returns the intersections of prefix with each of the other prefixes.
-func intersect(prefix netip.Prefix, others []netip.Prefix) (parts []netip.Prefix) {
-	for _, p := range lists.Filter(others, prefix.Overlaps) {
-		if p.Bits() < prefix.Bits() {
-			p = prefix
-		}
-		parts = append(parts, p)
-	}
-	return parts
-}

@@ -64,6 +64,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.checkTLSToMembers()
 	r.checkInternalRequest()
 	r.admitPorts()
+	r.desired.ClientLimit = r.describeClientLimit()
 	r.resolveListeners()
 	r.warnAboutManualSettings()
 	r.checkMemberSubnets()

@@ -191,8 +191,8 @@ func (r *resolver) checkInternalVIP() {
 		case rejects:
 			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
 		case r.hasSourceRanges && !r.ranges.blocksSomeClients(r.vipFamilies...):
-			r.warn(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; "+
-				"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
+			r.addAdvice(OnExternalNetwork, "the Service is internal, but %s allows all clients, who can reach its load balancer on external network %s without a floating IP; "+
+				"if that is not intended, narrow the ranges, or recreate the Service with the %s of a private network", r.ranges.key, network, subnetID)
 		}
 	}
 }

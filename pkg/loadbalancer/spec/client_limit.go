@@ -1,0 +1,51 @@
+package spec
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
+)
+
+// describeClientLimit returns the value of tree.Desired.ClientLimit. admitPorts must have run.
+func (r *resolver) describeClientLimit() string {
+	var places []string
+	limited := lists.Filter(lists.Pointers(r.ports), func(p *portIntent) bool {
+		_, manual := r.manualSettings.ValueForPort(p.key, sourceRangesSetting)
+		return r.ipv4Restriction.appliesTo(p) && !manual
+	})
+	switch {
+	case len(limited) == 0 || !r.listenersCanRestrictClients() && !r.managedGroupEnforcesRanges():
+	case r.publicIPv4Network() != "":
+		places = append(places, "its public IPv4 address")
+	case r.anyNodePublic || r.checksPublicNodePorts():
+		places = append(places, "the public addresses of its nodes")
+	}
+	if len(places) > 0 && len(limited) < len(r.ports) {
+		ports := lists.Map(limited, func(p *portIntent) string { return p.key.String() })
+		places[0] += " (ports " + strings.Join(lists.Abridged(ports, 5), ", ") + ")"
+	}
+	if !r.hasSourceRanges && r.restrictsIPv6() {
+		places = append(places, "its global IPv6 address")
+	}
+	if len(places) == 0 || r.facts.NoSecurityGroups {
+		return ""
+	}
+	all := lists.Map(rangesIntent{}.prefixesForFamilies(r.vipFamilies...), netip.Prefix.String)
+	return fmt.Sprintf("the Service is internal, so Underlay allows only private ranges, the project's subnets and the cluster's pods at %s; "+
+		"to choose the clients, set %s, with %s for all", strings.Join(places, " and at "), sourceRangesField, strings.Join(all, " and "))
+}
+
+// LimitsClients reports whether the last reconcile limited the clients of an IP family on some port of the Service, beyond what
+// its source ranges request.
+func LimitsClients(service *v1.Service, family v1.IPFamily) bool {
+	last := Input{Service: service}.lastApplied()
+	if family == v1.IPv4Protocol {
+		return restrictsIPv4(&last)
+	}
+	return last.GlobalIPv6.Is(stored.Confined) || last.ConfinedPorts.HasValue()
+}
