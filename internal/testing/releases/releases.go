@@ -17,10 +17,11 @@ var (
 	V060    = Release{"0.6.0", "f48c01d374cb44958e5563fc50cf56786462588e"}
 	V070    = Release{"0.7.0", "472560cf8c918fe5fea44b86d42af40df23fc088"}
 	V080    = Release{"0.8.0", "21caa80706fce44c681d1c2bbe61402e25649620"}
+	V090    = Release{"0.9.0", "bf43ff02450c13c26f9179a8a006458ec16ca790"}
 )
 
 // All returns the releases, oldest first.
-func All() []Release { return []Release{V010, V020Pre, V020, V030, V040, V050, V060, V070, V080} }
+func All() []Release { return []Release{V010, V020Pre, V020, V030, V040, V050, V060, V070, V080, V090} }
 
 // Latest returns the newest release.
 func Latest() Release { return All()[len(All())-1] }

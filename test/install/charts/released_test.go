@@ -158,6 +158,8 @@ csi:
   attacher: {image: {repository: mirror.example.com/csi-attacher, tag: v4.13.1}}`),
 			[]string{"registry.test/csi:v1", "mirror.example.com/csi-attacher:v4.13.1", "    [BlockStorage]\n    node-volume-attach-limit=7\n"},
 		},
+		{releases.V090, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: blue}"), []string{"registry.test/ccm:v1", "value: blue"}},
+		{releases.V090, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}"), []string{"registry.test/csi:v1"}},
 	} {
 		t.Run(test.from.Version+" "+test.release.Name, func(t *testing.T) {
 			release := test.release
