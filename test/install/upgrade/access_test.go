@@ -61,7 +61,7 @@ func TestAccess_ServicesThatWouldBeRefused(t *testing.T) {
 func TestAccess_InternalLBWithPublicNode(t *testing.T) {
 	t.Parallel()
 	old, current := builds(t, releases.V090, sandbox.ControllerName)
-	w := open(t, old, "manage-security-groups=true\ninternal-lb=true\nlb-provider=ovn")
+	w := openOn(t, old, "manage-security-groups=true\ninternal-lb=true\nlb-provider=ovn", sandbox.Options{ExternalSubnet: "203.0.113.0/24"})
 	w.lead(old)
 	w.JoinAll(1, 1)
 	w.Settled(time.Minute)

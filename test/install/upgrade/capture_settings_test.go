@@ -86,6 +86,13 @@ func TestCaptureSettings(t *testing.T) {
 		w.Serve("public-vip", prefixed(map[string]string{"subnet-id": public.SubnetIDs[0], "member-subnet-id": w.SubnetIDs[0]}), shared.TCP(80))
 		w.Address("public-vip")
 	}
+	if release.AtLeast(releases.V090) {
+		w.Serve("misspelled", nil, shared.TCP(80))
+		w.Address("misspelled")
+		w.Edit("misspelled", func(s *corev1.Service) {
+			metav1.SetMetaDataAnnotation(&s.ObjectMeta, shared.Annotation+"internal", "true")
+		})
+	}
 	w.calm()
 	if err := os.WriteFile(filepath.Join(settingsTestdata, release.ShortCommit()+".txt"), []byte(captured()), 0o644); err != nil {
 		t.Fatal(err)

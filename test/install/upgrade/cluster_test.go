@@ -56,7 +56,7 @@ func openOn(t *testing.T, b build, setting string, networks sandbox.Options) *cl
 	w := &cluster{t: t, link: filepath.Join(t.TempDir(), sandbox.ControllerName)}
 	w.World = shared.New(t, b.tree, sandbox.Options{
 		Binaries: binaries, Controller: w.link, NodeGrace: 10 * time.Second, Heartbeat: time.Second,
-		Subnets: networks.Subnets, ClusterCIDRs: networks.ClusterCIDRs,
+		Subnets: networks.Subnets, ClusterCIDRs: networks.ClusterCIDRs, ExternalSubnet: networks.ExternalSubnet,
 	})
 	w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group", -1)
 	w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group_rule", -1)
