@@ -144,7 +144,7 @@ func balancerAfter(b *tree.Balancer, steps []step.Step) *tree.Balancer {
 // ranges. If these are gone too, it returns all clients, and known is false.
 func (p *planner) clientsBefore(t *balancerTransfer, s owner.Service, l *tree.Listener) (clients access.Clients, known bool) {
 	oldPorts := lists.Filter(p.Ports, func(port neutron.Port) bool { return !p.New.hasNode(port.DeviceID) })
-	admitted := access.Admitted(t.Balancer, l, access.Groups{Filters: neutron.NewFilters(lists.Pointers(p.Groups)), Ports: oldPorts})
+	admitted := admittedOnceEnabled(*t.Balancer, l, p.Groups, oldPorts)
 	if admitted.Complete || admitted.Disabled {
 		return admitted.AtLeast(), true
 	}
@@ -167,11 +167,17 @@ func (p *planner) clientsBefore(t *balancerTransfer, s owner.Service, l *tree.Li
 // restrict it cannot be read, it adds the source ranges of the Service, and known is false.
 func (p *planner) clientsAfter(b *tree.Balancer, l *tree.Listener, service *v1.Service, steps []step.Step) (clients access.Clients, known bool) {
 	newPorts := lists.Filter(p.Ports, func(port neutron.Port) bool { return p.New.hasNode(port.DeviceID) })
-	admitted := access.Admitted(b, l, access.Groups{Filters: neutron.NewFilters(lists.Pointers(groupsAfter(p.Groups, steps))), Ports: portsAfter(newPorts, steps)})
+	admitted := admittedOnceEnabled(*b, l, groupsAfter(p.Groups, steps), portsAfter(newPorts, steps))
 	if admitted.Complete || admitted.Disabled {
 		return admitted.AtLeast(), true
 	}
 	return access.Union(slices.Concat(admitted.Clients, requestedClients(service))...).At(b), false
+}
+
+// admittedOnceEnabled returns the clients of a listener even if its load balancer is disabled, as it may be during a move.
+func admittedOnceEnabled(b tree.Balancer, l *tree.Listener, groups []neutron.SecurityGroup, ports []neutron.Port) access.Admission {
+	b.AdminUp = nil
+	return access.Admitted(&b, l, access.Groups{Filters: neutron.NewFilters(lists.Pointers(groups)), Ports: ports})
 }
 
 // withoutImplicitClients removes the nodes and pods of the new cluster from the added clients, unless the Service lists

@@ -268,3 +268,12 @@ func TestAccess_FloatingIPWithoutBalancer(t *testing.T) {
 		})
 	}
 }
+
+func TestAccess_DisabledBalancerKeepsRanges(t *testing.T) {
+	withClusters(t, "green", func(w *fixture) {
+		w.old.serveWeb(ranges(office))
+		w.next.serveWeb()
+		w.cloud.EditLoadBalancer(w.old.balancerID("web"), simulator.Attributes{"admin_state_up": false})
+		w.refuse(command{from: w.old}, moreClients)
+	})
+}

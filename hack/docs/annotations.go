@@ -29,7 +29,7 @@ An unknown annotation or ` + "`cloud.conf`" + ` key that may mean internal, sour
 - A Service that already serves keeps its ports, its address and its protections, and gets a Warning. If it loses its floating IP, it gets another one.
 - An internal Service stays internal, even if its ` + "`load-balancer-settings`" + ` annotation is erased. To make it public, set ` + "`service.beta.kubernetes.io/openstack-internal-load-balancer`" + ` to ` + "`\"false\"`" + `.
 - If you remove the source ranges or the TLS settings of such a Service, it is invalid, because the unknown key may have replaced them.
-- A key in ` + "`cloud.conf`" + ` affects only public Services. A key in a ` + "`[LoadBalancerClass]`" + ` affects only those of that class.
+- A key in ` + "`cloud.conf`" + ` affects only public Services. A key in a ` + "`[LoadBalancerClass]`" + ` affects only those of that class, except that a Service that ` + "`internal-lb`" + ` made internal stays so if the line ends up in any class.
 - Events name up to three annotations for each missing protection, and ten others.
 
 ### Annotations of other providers

@@ -68,10 +68,11 @@ func (l *lookup) isReachedOnlyAtVIP(c *claimant) bool {
 		return false
 	}
 	switch b, shown := cmp.Or(l.balancer(c.balancerID), cmp.Or(l.balancers.find(key{byName, c.serviceRef.String()})...)), c.claim.Shown; {
+	case shown == "", isIPv6(shown): // the status has only a host name, or no IPv4 address
+		isOwn := func(f *tree.FloatingIP) bool { return l.Cluster.CreatedFloatingIP(c.serviceRef, f.Description) }
+		return (b == nil || !l.hasFloatingIP(b)) && !slices.ContainsFunc(l.findFloatingIPs(keysForServiceResources(c.serviceRef)...), isOwn)
 	case b == nil:
 		return l.floatingIP(shown) == nil
-	case shown == "", isIPv6(shown): // the status has only a host name, or no IPv4 address
-		return !l.hasFloatingIP(b)
 	default:
 		return b.HasVIP(shown)
 	}

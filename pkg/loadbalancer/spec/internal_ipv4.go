@@ -115,16 +115,17 @@ func (r *resolver) needsIPv4Restriction() bool {
 // findOpenIPv4Ports returns the ports of a Service that stay open although needsIPv4Restriction is true.
 func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
 	last, open := &r.lastApplied, map[tree.Key]bool{}
-	newlyRequested := !last.OpenIPv4Ports.HasValue() && r.wasExternal() || last.InternalByConfig.HasValue() && !r.isInternalOnlyByConfig()
+	newlyRequested := !last.OpenIPv4Ports.HasValue() && r.wasExternal() || last.InternalBy.Is(stored.ByConfig) && !r.isInternalOnlyByConfig()
 	if !r.wasPublished() || newlyRequested {
 		return open
 	}
 	recorded, lost := last.OpenIPv4Ports.Value().Items(), r.hasIngress && len(r.ownListeners()) == 0
 	wasExempt := r.wasExemptFromIPv4Restriction()
 	for _, p := range lists.Pointers(r.ports) {
-		switch isOpen := r.currentClients(p).HasAll(v1.IPv4Protocol); {
+		clients := r.currentClients(p)
+		switch isOpen := clients.HasAll(v1.IPv4Protocol); {
 		case wasExempt:
-			open[p.key] = isOpen || len(r.facts.Groups) == 0 && r.serves(p)
+			open[p.key] = isOpen || len(clients) == 0 && r.serves(p)
 		case last.OpenIPv4Ports.HasValue() && (r.hasIngress || isOpen):
 			open[p.key] = slices.Contains(recorded, p.key.String())
 		case lost && !r.managedGroupEnforcesRanges():
@@ -164,7 +165,7 @@ func (r *resolver) recordOpenIPv4Ports(applied *stored.Settings) {
 		ports := lists.Map(lists.Filter(r.ports, func(p portIntent) bool { return open[p.key] }), func(p portIntent) string { return p.key.String() })
 		applied.OpenIPv4Ports.Set(cmp.Or(stored.ListOf(ports), stored.NoPort))
 		if r.isInternalOnlyByConfig() {
-			applied.InternalByConfig.Set(stored.On)
+			applied.InternalBy.Set(stored.ByConfig)
 		}
 		if len(ports) == 0 && r.listenersCanRestrictClients() && !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 			applied.LimitedBy.Set(stored.ByListeners)

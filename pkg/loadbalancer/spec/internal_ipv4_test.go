@@ -41,7 +41,11 @@ func TestInternalIPv4_ByConfig(t *testing.T) {
 	warned := spec.NodePortsExposed + all
 	publicNode, published, annotated, openRule := (*exposure).publicNode, (*exposure).publishVIP, (*exposure).annotatedInternal, withManagedRules("0.0.0.0/0")
 	exempt := withRecord(`{"open-ipv4-ports":"not applicable","protections":"internal"}`)
-	keptOpen := withRecord(`{"open-ipv4-ports":"TCP/80","internal-by-cloud-conf":"true"}`)
+	keptOpen := withRecord(`{"open-ipv4-ports":"TCP/80","internal-by":"cloud.conf"}`)
+	withoutListeners := func(e *exposure) {
+		e.existing()
+		e.facts.Balancer.AdditionalVIPs, e.facts.Balancer.Listeners = nil, nil
+	}
 	publicControlPlane := func(e *exposure) {
 		n := worker("control", "10.0.0.12", "203.0.113.99")
 		n.Labels = map[string]string{v1.LabelNodeExcludeBalancers: ""}
@@ -56,7 +60,8 @@ func TestInternalIPv4_ByConfig(t *testing.T) {
 		"a public VIP":                     {edits{publicNode, (*exposure).publicVIP}, all},
 		"already open":                     {edits{publicNode, published, openRule, exempt}, warned},
 		"open, and its group deleted":      {edits{publicNode, published, exempt}, warned},
-		"a new port":                       {edits{publicNode, published, withManagedRules(), exempt}, private},
+		"a new port":                       {edits{publicNode, published, withManagedRules(), exempt, withoutListeners}, private},
+		"limited beside a floating IP":     {edits{publicNode, published, withManagedRules("10.0.0.0/24"), exempt}, private},
 		"open by its former ranges":        {edits{publicNode, published, openRule, withRecord(`{"open-ipv4-ports":"not applicable","protections":"internal,source-ranges"}`)}, private},
 		"open while it was external":       {edits{publicNode, published, openRule, withRecord(`{"open-ipv4-ports":"not applicable"}`)}, private},
 		"annotated at the upgrade":         {edits{publicNode, published, openRule, exempt, annotated}, private},

@@ -50,7 +50,7 @@ func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent, un
 		}
 		switch {
 		case missing && count[a.meant] <= maxKeysPerProtection:
-			r.addIgnoredProtection(intent, a.meant, a.problem(), a.warning())
+			r.addIgnoredProtection(intent, a.meant, a.provider == "", a.problem(), a.warning())
 		case a.keepsFloatingIP && !superseded:
 			keeping = append(keeping, a)
 		case a.provider == "" && (strings.HasPrefix(a.key, Prefix) || !superseded):
@@ -108,10 +108,18 @@ func suggestAnnotation(name string, applies func(Annotation) bool) string {
 	return adviceNoReplacement
 }
 
-// ignoredConfigKeys returns the keys of cloud.conf without effect that may request a protection for the Service.
+// ignoredConfigKeys returns the keys of cloud.conf without effect that may request a protection for the Service. A key in
+// another class counts only if it may be the internal-lb that has kept the Service internal so far, and that a new section
+// header has moved out of [LoadBalancer].
 func (in Input) ignoredConfigKeys() []config.IgnoredProtection {
 	name := strings.TrimSpace(in.Service.Annotations[Prefix+class])
-	return lists.Filter(in.Config.IgnoredProtections, func(key config.IgnoredProtection) bool { return cmp.Or(key.Class, name) == name })
+	return lists.Filter(in.Config.IgnoredProtections, func(key config.IgnoredProtection) bool {
+		if cmp.Or(key.Class, name) == name {
+			return true
+		}
+		mayBeMoved := key.Meant == config.Internal && in.Service.Annotations[internalLB] == ""
+		return mayBeMoved && in.wasInternal() && !in.lastApplied().InternalBy.Is(stored.ByAnnotation)
+	})
 }
 
 // checkIgnoredConfigKeys keeps a public Service from opening new ports while cloud.conf has a key without effect that may
@@ -120,18 +128,18 @@ func (r *reader) checkIgnoredConfigKeys(in Input, intent *Intent) {
 	for _, ignored := range in.ignoredConfigKeys() {
 		key, advice := "cloud.conf: "+ignored.Key, ignored.Advice+"; restart the controller manager after you edit cloud.conf"
 		if !intent.internal && !intent.hasProtection(ignored.Meant) || ignored.Meant == config.Internal && intent.staysInternal {
-			r.addIgnoredProtection(intent, ignored.Meant, Problem{Key: key, Message: "has no effect, but may be meant to protect the Service", Advice: advice},
+			r.addIgnoredProtection(intent, ignored.Meant, true, Problem{Key: key, Message: "has no effect, but may be meant to protect the Service", Advice: advice},
 				Notice{Reason: UnknownConfigKey, Advice: true, Message: key + " has no effect; it may be meant to protect the Service, so no new public port is opened; " + advice})
 		}
 	}
 }
 
-// addIgnoredProtection handles an unknown key that may request a protection that the Service does not have. The key may
-// have replaced a working setting, so the Service must not lose a protection that it had at the last reconcile, or that
-// its load balancer has now.
-func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, problem Problem, warning Notice) {
+// addIgnoredProtection handles an unknown key that may request a protection that the Service does not have. The Service
+// must not lose a protection that its load balancer has now. If the key may be a typo, it may have replaced a working setting,
+// so the same goes for the protections of the last reconcile.
+func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, mayBeTypo bool, problem Problem, warning Notice) {
 	lost := func(name string) bool {
-		return intent.hadProtection(name) && !slices.Contains(intent.protections(), name)
+		return mayBeTypo && intent.hadProtection(name) && !slices.Contains(intent.protections(), name)
 	}
 	switch {
 	case meant == config.Internal && intent.staysInternal:
@@ -238,6 +246,10 @@ func (intent *Intent) hadProtection(name string) bool {
 func (intent *Intent) recordProtections(applied *stored.Settings) {
 	if names := intent.protections(); len(names) > 0 {
 		applied.Protections.Set(stored.ListOf(names))
+	}
+	hasIgnoredKey := slices.ContainsFunc(intent.config.IgnoredProtections, func(key config.IgnoredProtection) bool { return key.Meant == config.Internal })
+	if hasIgnoredKey && intent.annotations.boolean(internalLB, false).value {
+		applied.InternalBy.Set(stored.ByAnnotation)
 	}
 }
 

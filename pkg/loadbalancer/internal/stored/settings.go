@@ -52,8 +52,8 @@ type Settings struct {
 	// OpenIPv4Ports lists the ports that stay open to all IPv4 clients while the Service is internal and has no source
 	// ranges. It can also be NoPort or Unrestricted.
 	OpenIPv4Ports Entry[List]
-	// InternalByConfig records that only internal-lb in cloud.conf requested the restriction that OpenIPv4Ports describes.
-	InternalByConfig Entry[BoolSetting]
+	// InternalBy records what made the Service internal. It is set only where a later reconcile needs to know.
+	InternalBy Entry[InternalSetting]
 	// GlobalIPv6 and IPv6Clients record who is allowed to connect to the Service's global IPv6 address. Only one of
 	// them is set: IPv6Clients for an internal Service that outside clients might use, and GlobalIPv6 otherwise.
 	GlobalIPv6  Entry[IPv6State]
@@ -122,7 +122,7 @@ var fields = map[string]func(*Settings) untypedEntry{
 	"protections":            func(s *Settings) untypedEntry { return &s.Protections },
 	"admitted-ports":         func(s *Settings) untypedEntry { return &s.AdmittedPorts },
 	"open-ipv4-ports":        func(s *Settings) untypedEntry { return &s.OpenIPv4Ports },
-	"internal-by-cloud-conf": func(s *Settings) untypedEntry { return &s.InternalByConfig },
+	"internal-by":            func(s *Settings) untypedEntry { return &s.InternalBy },
 	"global-ipv6":            func(s *Settings) untypedEntry { return &s.GlobalIPv6 },
 	"ipv6-clients":           func(s *Settings) untypedEntry { return &s.IPv6Clients },
 	"confined-ports":         func(s *Settings) untypedEntry { return &s.ConfinedPorts },

@@ -21,6 +21,17 @@ const (
 	ByNodesInternal AccessControl = "nodes, internal"
 )
 
+// InternalSetting is the setting that makes a Service internal.
+type InternalSetting string
+
+// The values of Settings.InternalBy.
+const (
+	// ByAnnotation means that the Service has the internal annotation.
+	ByAnnotation InternalSetting = "annotation"
+	// ByConfig means that only internal-lb in cloud.conf makes it internal.
+	ByConfig InternalSetting = "cloud.conf"
+)
+
 // IPv6State records whether a Service's global IPv6 address is public or restricted to internal clients.
 type IPv6State string
 
