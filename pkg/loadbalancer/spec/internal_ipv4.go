@@ -75,10 +75,14 @@ func (r *resolver) isInternalOnlyByConfig() bool {
 // hadIPv4Restriction reports whether the managed security group allowed only internal clients at the last reconcile. Without
 // a record of that, the group shows it.
 func (r *resolver) hadIPv4Restriction() bool {
-	if !r.managedGroupEnforcesRanges() || r.lastApplied.OpenIPv4Ports.HasValue() {
-		return r.managedGroupEnforcesRanges() && restrictsIPv4(&r.lastApplied)
+	switch {
+	case !r.managedGroupEnforcesRanges():
+		return false
+	case r.lastApplied.OpenIPv4Ports.HasValue():
+		return restrictsIPv4(&r.lastApplied)
+	default:
+		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return listsPrivateIPv4Ranges(r.currentClients(p)) })
 	}
-	return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return listsPrivateIPv4Ranges(r.currentClients(p)) })
 }
 
 // listsPrivateIPv4Ranges reports whether the clients look like the controller's restriction to internal IPv4 clients.
@@ -115,8 +119,9 @@ func (r *resolver) needsIPv4Restriction() bool {
 // findOpenIPv4Ports returns the ports of a Service that stay open although needsIPv4Restriction is true.
 func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
 	last, open := &r.lastApplied, map[tree.Key]bool{}
-	newlyRequested := !last.OpenIPv4Ports.HasValue() && r.wasExternal() || last.InternalBy.Is(stored.ByConfig) && !r.isInternalOnlyByConfig()
-	if !r.wasPublished() || newlyRequested {
+	newlyInternal := !last.OpenIPv4Ports.HasValue() && r.wasExternal()
+	newlyAnnotated := last.InternalBy.Is(stored.ByConfig) && !r.isInternalOnlyByConfig()
+	if !r.wasPublished() || newlyInternal || newlyAnnotated {
 		return open
 	}
 	recorded, lost := last.OpenIPv4Ports.Value().Items(), r.hasIngress && len(r.ownListeners()) == 0

@@ -60,6 +60,11 @@ func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent, un
 			intent.internalRequest = &missingProtection{problem: a.problem(), warning: a.warning(), unknownKey: true}
 		}
 	}
+	intent.warnAboutUnknownAnnotations(keeping, others)
+}
+
+// warnAboutUnknownAnnotations warns about the first annotations, starting with those that may mean keep-floatingip.
+func (intent *Intent) warnAboutUnknownAnnotations(keeping, others []unknownAnnotation) {
 	for i, a := range slices.Concat(keeping, others) {
 		name, hasPrefix := strings.CutPrefix(a.key, Prefix)
 		switch {
