@@ -216,6 +216,7 @@ var internalOVN = append([]string{"internal-lb=true"}, ovnWithGroups...)
 func TestInternalIPv4_InternalLBFollowsPublicNode(t *testing.T) {
 	life(t, 2, internalOVN, nil, func(t *testing.T, w *fixture, p *process) {
 		w.changeNode(1, withPublicAddress)
+		pass(time.Second) // nodes and Services have separate watches
 		w.service("db", nil, tcp(1433))
 		pass(3 * time.Minute)
 		if !p.heard("NodePortsExposed") {

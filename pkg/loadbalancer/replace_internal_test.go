@@ -164,7 +164,7 @@ func TestCheckSafety_Passes(t *testing.T) {
 		return func(f *sharedFixture) {
 			f.owner.desired.Balancer.Listeners[0].Settings.AllowedCIDRs = []string{"192.0.2.0/24"}
 			f.rs.balancer.Provider = provider
-			f.rs.desired[0].SecurityGroup = &tree.DesiredSecurityGroup{Rules: []neutron.RuleMatch{{RemotePrefix: allowed}}}
+			f.rs.desired[0].SecurityGroup = &tree.DesiredSecurityGroup{Rules: []neutron.RuleMatch{{Direction: neutron.Ingress, RemotePrefix: allowed}}}
 		}
 	}
 	sharedCases[bool]{
