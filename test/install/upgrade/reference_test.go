@@ -38,8 +38,8 @@ var (
 
 // corrected are the intended differences from the latest release.
 var corrected = []string{
-	// Such a restore is refused, or has the warning RestoredDataUncertain if its PVC accepts it.
-	"RestoredDataNotEncrypted is gone",
+	// That key of cloud.conf is false by default.
+	"loadbalancer.openstack.org/keep-floatingip: Default was `false` and is `keep-floatingip`",
 }
 
 // TestReference_ReleasedNamesKept checks each flag, key, annotation, parameter, event and metric of the latest release,
