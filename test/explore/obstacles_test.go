@@ -405,6 +405,11 @@ func (w *world) sharingObstacles(n network, s *v1.Service, b *simulator.LoadBala
 	}
 	internal := slices.ContainsFunc(others, func(other string) bool { return w.wish(n.service(other)).internal })
 	all.add(internal && !wish.internal && n.floatingIPOf(b) == nil, placement, "internal")
+	unenforced := slices.ContainsFunc(others, func(other string) bool {
+		s := n.service(other)
+		return len(wishOf(s).ranges) > 0 && w.cannotRestrict(s) && slices.Contains(packet.VIPs(b), shown(s))
+	})
+	all.add(unenforced && b.Provider == "ovn" && !wish.internal && n.floatingIPOf(b) == nil, placement, "protection")
 	for _, port := range wish.ports {
 		l := listenerAt(b, port.Protocol, int(port.Port))
 		wanted := func(other string) bool {

@@ -225,6 +225,7 @@ func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 // must not expose other Services:
 //   - If b has been internal so far, the internal Services on b must leave it first.
 //   - If b was public and has lost its floating IP, the internal Services must first restrict their allowed CIDRs.
+//   - A Service that has been reached only at the VIP must first have its source ranges enforced.
 //   - The listeners of a deleted Service must be removed first, unless an ERROR state prevents that.
 func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 	wasInternal := b.HasVIP(a.claim.Shown)
@@ -236,8 +237,12 @@ func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 		exposes := wasInternal || slices.ContainsFunc(listeners, func(l *tree.Listener) bool {
 			return access.Admitted(b, l, access.Groups{}).AtMost().HasAll(v1.IPv4Protocol)
 		})
-		if exposes && a.claimantOf(s).claim.Internal {
+		other := a.claimantOf(s).claim
+		if exposes && other.Internal {
 			return fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", spec.ServiceOf(s))
+		}
+		if neverPublic := wasInternal || a.claim.Shown == ""; neverPublic && other.Unenforced && b.HasVIP(other.Shown) {
+			return fmt.Sprintf("it would expose Service %s, which shares the load balancer and lacks a protection that it requests; see its events", spec.ServiceOf(s))
 		}
 		if awaitsCleanUp(s) && !hasErrorState(b) {
 			return fmt.Sprintf("it would expose Service %s, which has not left the shared load balancer yet", spec.ServiceOf(s))

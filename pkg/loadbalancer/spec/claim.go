@@ -23,6 +23,9 @@ type Claim struct {
 	Internal bool
 	// Undecided is true if an unknown key may mean that the Service is internal, and there is no record of whether it was.
 	Undecided bool
+	// Unenforced is true if the Service has source ranges that only the nodes' security groups can enforce, and was served
+	// despite a missing protection at its last reconcile. It is false if cloud.conf allows unenforced ranges.
+	Unenforced bool
 	// Keys holds the transport protocol and port number of each of the Service's ports.
 	Keys []tree.Key
 	// FloatingIP, VIP and PortID are the requested floating IP address, internal IPv4 address and VIP port. Each is ""
@@ -68,6 +71,8 @@ func ClaimOf(in Input) Claim {
 		SharedWith: intent.lastApplied.SharedWith.Value(),
 		Replaces:   intent.lastApplied.Replaces.Value(),
 	}
+	lackedProtection := intent.lastApplied.AdmittedPorts.HasValue() && intent.lastApplied.LimitedBy.Is(stored.ByNodes)
+	c.Unenforced = intent.hasSourceRanges && lackedProtection && !in.Config.AllowUnenforcedRanges
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // without a status, the annotations may be copied from another Service
 		recorded := in.Service.Annotations[LoadBalancerAddress]
 		c.HadPortID = cmp.Or(intent.lastApplied.PortID.Value(), intent.lastApplied.SharedPortID.Value())
