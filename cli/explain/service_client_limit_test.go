@@ -40,6 +40,12 @@ func TestService_LimitAtPublicAddress(t *testing.T) {
 				if strings.Contains(all, "listener unset") || strings.Contains(all, "--allowed-cidr 0.0.0.0/0") {
 					t.Errorf("a fix opens the Service to the internet: %s", all)
 				}
+				survey, err := reader.Survey(t.Context(), "")
+				w.must(err)
+				findings := fmt.Sprint(survey.Outages, survey.Warnings)
+				if strings.Contains(findings, "listener unset") || !c.narrowed && strings.Contains(findings, "shop/web") {
+					t.Errorf("underlay status reports %s", findings)
+				}
 				if !c.narrowed && !c.configAssumed && !strings.Contains(all, "spec.loadBalancerSourceRanges") {
 					t.Errorf("no hop names the field that lifts the limit: %s", all)
 				}

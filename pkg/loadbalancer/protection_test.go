@@ -349,3 +349,55 @@ func TestProtection_RestoredServiceKeepsListenerAtPublicVIP(t *testing.T) {
 		w.wantListeners(1025, 8025)
 	})
 }
+
+// A floating IP leads to all listeners, also to those of a guest whose source ranges the nodes do not enforce.
+func TestProtection_FloatingIPWaitsForGuestsRanges(t *testing.T) {
+	for conf, want := range map[string]int{"allow-unenforced-ranges=false": 0, "allow-unenforced-ranges=true": 1} {
+		life(t, 1, append([]string{conf}, ovnWithGroups...), internal, func(t *testing.T, w *fixture, _ *process) {
+			w.openNodePorts("0.0.0.0/0")
+			w.share("db", nil, tcp(1433))
+			w.settle(3 * time.Minute)
+			w.change("db", fromOffice)
+			pass(3 * time.Minute)
+			w.change("web", becomeExternal)
+			pass(3 * time.Minute)
+			if got := len(w.cloud.FloatingIPs()); got != want {
+				t.Errorf("%s: got %d floating IPs, want %d", conf, got, want)
+			}
+			w.change("db", withSourceRanges())
+			pass(6 * time.Minute)
+			w.wantCondition("web", "True Served", "")
+		})
+	}
+}
+
+func TestProtection_PortsChangeDuringCreation(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 1)
+		defer w.start().end()
+		w.service("web", fromOffice)
+		pass(15 * time.Second)
+		if got := w.balancer("web").ProvisioningStatus; got != "PENDING_CREATE" {
+			t.Fatalf("the load balancer is %s, want it to be in creation", got)
+		}
+		w.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(443), tcp(1027)} })
+		pass(5 * time.Minute)
+		w.wantListeners(443)
+	})
+}
+
+// A guest that has never been served keeps the former ID in its annotation. Its request to keep the floating IP still counts.
+func TestKeep_GuestOfRecreatedBalancer(t *testing.T) {
+	life(t, 1, []string{"manage-security-groups=true"}, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.cloud.SetQuota(w.cloud.ProjectID(), "security_group", len(w.cloud.SecurityGroups()))
+		w.share("db", annotate("keep-floatingip", "true"), tcp(1433))
+		pass(3 * time.Minute)
+		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+		pass(10 * time.Minute)
+		w.cloud.ResetCalls()
+		pass(10 * time.Minute)
+		if got := w.cloud.Count("PUT /v2.0/floatingips/*"); got > 0 {
+			w.t.Errorf("the floating IP is rewritten %d times", got)
+		}
+	})
+}
