@@ -1,6 +1,7 @@
 package loadbalancer_test
 
 import (
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -306,6 +307,7 @@ func TestInternalIPv4_ManyServicesAtRuleQuota(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
 			w := newFixture(t, 1, configured(ovnWithGroups...))
 			w.setOwnGroup(w.portOfNode(0), stateless)
+			w.afterEachWrite(func(*http.Request) { time.Sleep(100 * time.Millisecond) })
 			defer w.start().end()
 			names := []string{"a", "b", "c", "d"}
 			for i, name := range names {
@@ -314,6 +316,7 @@ func TestInternalIPv4_ManyServicesAtRuleQuota(t *testing.T) {
 			w.settle(3 * time.Minute)
 			w.leaveRoomForRules(0)
 			for _, name := range names {
+				pass(250 * time.Millisecond)
 				w.change(name, internal)
 			}
 			pass(10 * time.Minute)

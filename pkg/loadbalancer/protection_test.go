@@ -385,19 +385,3 @@ func TestProtection_PortsChangeDuringCreation(t *testing.T) {
 		w.wantListeners(443)
 	})
 }
-
-// A guest that has never been served keeps the former ID in its annotation. Its request to keep the floating IP still counts.
-func TestKeep_GuestOfRecreatedBalancer(t *testing.T) {
-	life(t, 1, []string{"manage-security-groups=true"}, nil, func(_ *testing.T, w *fixture, _ *process) {
-		w.cloud.SetQuota(w.cloud.ProjectID(), "security_group", len(w.cloud.SecurityGroups()))
-		w.share("db", annotate("keep-floatingip", "true"), tcp(1433))
-		pass(3 * time.Minute)
-		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
-		pass(10 * time.Minute)
-		w.cloud.ResetCalls()
-		pass(10 * time.Minute)
-		if got := w.cloud.Count("PUT /v2.0/floatingips/*"); got > 0 {
-			w.t.Errorf("the floating IP is rewritten %d times", got)
-		}
-	})
-}

@@ -88,6 +88,30 @@ func TestOf_KeepRequestOfOtherService(t *testing.T) {
 		"guest keeps it":          {changes{recorded, apiKeeps}, true},
 		"guest has no status yet": {changes{recorded, apiKeeps, apiNames, apiHasNoStatus}, true},
 		"not recorded":            {changes{apiKeeps}, false},
+		"guest names the predecessor": {changes{recorded, apiKeeps, apiHasNoStatus, func(s *scene) {
+			s.api.Annotations[spec.LoadBalancerID] = otherID
+			s.lb.Tags, _ = owner.Origin{Replaces: otherID}.Write(blue, s.lb.Tags, "")
+		}}, true},
+	})
+}
+
+func TestOf_StaysPrivateForUnenforcedRanges(t *testing.T) {
+	record := func(settings string) func(*scene) {
+		return func(s *scene) { s.api.Annotations[spec.LoadBalancerSettings] = settings }
+	}
+	atVIP := func(s *scene) {
+		show(s.web, private)
+		show(s.api, private)
+		s.api.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"}
+	}
+	unenforced := record(`{"admitted-ports":"TCP/81","clients-limited-by":"nodes"}`)
+	expect(t, changes{apiShares, ipGone, atVIP, unenforced}, func(s *scene) bool { return s.grant(s.web).Claims.Private != "" }, expectations[bool]{
+		"not enforced":          {nil, true},
+		"enforced":              {changes{record(`{"clients-limited-by":"nodes"}`)}, false},
+		"enforced by listeners": {changes{record(`{"admitted-ports":"TCP/81","clients-limited-by":"listeners"}`)}, false},
+		"no source ranges":      {changes{func(s *scene) { s.api.Spec.LoadBalancerSourceRanges = nil }}, false},
+		"owner was public":      {changes{func(s *scene) { show(s.web, public) }}, false},
+		"guest was public":      {changes{func(s *scene) { show(s.api, public) }}, false},
 	})
 }
 

@@ -128,6 +128,25 @@ func TestRanges_ByTheNodesGroups(t *testing.T) {
 	}
 }
 
+func TestRanges_AdviceNamesOnlyPrivateHost(t *testing.T) {
+	for from, want := range map[string]bool{"10.200.0.5/32": true, "10.200.0.0/16": false, "198.51.100.5/32": false} {
+		for _, kind := range []exposureEdit{(*exposure).internal, func(*exposure) {}} {
+			_, err := newExposure((*exposure).ovn, (*exposure).managed, (*exposure).ranges, kind, func(e *exposure) { e.nodeGroup(from) }).resolve(t)
+			if problems := spec.Problems(err); len(problems) != 1 || strings.Contains(problems[0].Advice, from) != want {
+				t.Errorf("%s: got %v, want advice to add it: %t", from, err, want)
+			}
+		}
+	}
+}
+
+func TestRanges_PeerPortAfterObsoleteListener(t *testing.T) {
+	e := newExposure((*exposure).ranges, (*exposure).existing)
+	e.Service.Spec.Ports[0].Port = 1026
+	if _, err := e.resolve(t); err == nil {
+		t.Error("port 1026 is accepted, although it follows the peer port of the listener that it replaces")
+	}
+}
+
 func TestGlobalIPv6_Outcomes(t *testing.T) {
 	const confined = "[0.0.0.0/0 2001:db8::/64 fc00::/7]"
 	ranges := func(all ...string) exposureEdit {
