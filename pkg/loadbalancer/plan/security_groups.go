@@ -93,13 +93,11 @@ func (pl *planner) allowPartialCreation(create CreateRules, group *neutron.Secur
 	})
 	create.Rules = append(lists.Filter(create.Rules, isFirst), slices.DeleteFunc(create.Rules, isFirst)...)
 	create.AsManyAsFit = true
+	withoutRemote := func(r neutron.RuleMatch) neutron.RuleMatch { r.RemotePrefix = ""; return r }
+	ports := sets.New(lists.Map(create.Rules, withoutRemote)...)
 	sources, others := pl.deleteObsoleteRules(group)
 	for _, s := range slices.Concat(sources, others) {
-		obsolete, _ := s.(DeleteRule)
-		if slices.ContainsFunc(create.Rules, func(r neutron.RuleMatch) bool {
-			r.RemotePrefix = obsolete.Rule.RemotePrefix
-			return r == obsolete.Rule
-		}) {
+		if obsolete, ok := s.(DeleteRule); ok && ports.Has(withoutRemote(obsolete.Rule)) {
 			create.Replaces = append(create.Replaces, obsolete.ID)
 		}
 	}

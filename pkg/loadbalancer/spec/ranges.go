@@ -39,17 +39,24 @@ func rangesFromAllowedCIDRs(cidrs []string) rangesIntent {
 func (r *resolver) currentClients(p *portIntent) access.Clients {
 	b, l := &tree.Balancer{Provider: r.caps.Provider}, r.ownListener(p)
 	if r.managedGroupEnforcesRanges() { // the group can outlast the listener
-		groups := lists.Map(r.facts.Groups, func(g neutron.SecurityGroup) neutron.SecurityGroup {
-			g.Rules = lists.Filter(g.Rules, func(rule neutron.GroupRule) bool { return tree.IsManagedRule(r.cluster, &g, &rule) })
-			return g
-		})
 		members := lists.Map(r.memberPortNumbers(p), func(number int) tree.Member { return tree.Member{Target: tree.Target{Port: number}} })
-		return access.Admitted(b, &tree.Listener{Protocol: p.key.Transport, Pool: &tree.Pool{Members: members}}, access.ManagedGroups(groups...)).Clients
+		return access.Admitted(b, &tree.Listener{Protocol: p.key.Transport, Pool: &tree.Pool{Members: members}}, r.managedRules()).Clients
 	}
 	if l == nil {
 		return nil
 	}
 	return access.Admitted(b, l, access.Groups{}).AtMost()
+}
+
+// managedRules returns the Service's security groups without the rules that users have added.
+func (r *resolver) managedRules() access.Groups {
+	if r.managedGroups == nil {
+		r.managedGroups = new(access.ManagedGroups(lists.Map(r.facts.Groups, func(g neutron.SecurityGroup) neutron.SecurityGroup {
+			g.Rules = lists.Filter(g.Rules, func(rule neutron.GroupRule) bool { return tree.IsManagedRule(r.cluster, &g, &rule) })
+			return g
+		})...))
+	}
+	return *r.managedGroups
 }
 
 // clients returns the clients that the source ranges admit.

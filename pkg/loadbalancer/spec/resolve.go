@@ -12,6 +12,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -35,6 +36,8 @@ type resolver struct {
 	legacyRestriction legacyIPv6Restriction
 	// ipv4Restriction limits the clients of an internal Service without source ranges. restrictIPv4Access sets it.
 	ipv4Restriction ipv4Restriction
+	// managedGroups caches the result of managedRules.
+	managedGroups *access.Groups
 	// servingPorts caches the result of findServingPorts.
 	servingPorts map[string]bool
 	// allowedCIDRs caches the result of desiredAllowedCIDRs, which all listeners share.
