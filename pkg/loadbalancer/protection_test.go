@@ -371,17 +371,20 @@ func TestProtection_FloatingIPWaitsForGuestsRanges(t *testing.T) {
 	}
 }
 
-func TestProtection_PortsChangeDuringCreation(t *testing.T) {
+// A Service that still waits for its floating IP does not count as serving, even after one of its listeners is deleted.
+func TestProtection_UnpublishedPortStaysRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 1)
+		w := newFixture(t, 1, configured("lb-provider=ovn"))
+		w.cloud.SetQuota(w.cloud.ProjectID(), "floatingip", 0)
 		defer w.start().end()
-		w.service("web", fromOffice)
-		pass(15 * time.Second)
-		if got := w.balancer("web").ProvisioningStatus; got != "PENDING_CREATE" {
-			t.Fatalf("the load balancer is %s, want it to be in creation", got)
+		w.service("web", nil, tcp(80), tcp(81))
+		pass(3 * time.Minute)
+		w.change("web", func(s *v1.Service) { s.Spec.Ports = s.Spec.Ports[:1]; fromOffice(s) })
+		pass(3 * time.Minute)
+		w.cloud.SetQuota(w.cloud.ProjectID(), "floatingip", -1)
+		pass(15 * time.Minute)
+		if ips := w.cloud.FloatingIPs(); len(ips) > 0 {
+			t.Errorf("the Service is open to all clients at %s", ips[0].Address)
 		}
-		w.change("web", func(s *v1.Service) { s.Spec.Ports = []v1.ServicePort{tcp(443), tcp(1027)} })
-		pass(5 * time.Minute)
-		w.wantListeners(443)
 	})
 }

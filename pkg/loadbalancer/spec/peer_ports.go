@@ -36,7 +36,7 @@ func (r *resolver) checkPeerPorts() {
 		r.addMissingProtection(r.unenforcedRestriction(SourceRangesNotEnforced, cause, advice, affects))
 	}
 	isNew := func(p *portIntent) bool { return !r.serves(p) }
-	changesBalancer := r.facts.Balancer != nil && (r.wasPublished() || r.facts.Shared || r.hasObsoleteListener(r.facts.Balancer))
+	changesBalancer := r.facts.Balancer != nil && (r.wasPublished() || r.facts.Shared)
 	addsListener := func(p *portIntent) bool { return changesBalancer && isNew(p) && r.actualListener(p.key) == nil }
 	for _, p := range lists.Pointers(r.ports) {
 		switch {
@@ -60,14 +60,6 @@ func (r *resolver) checkPeerPorts() {
 			add(l.Key(), addsListener)
 		}
 	}
-}
-
-// hasObsoleteListener reports whether b, which may be nil, has a listener of the Service for a port that the Service no longer has.
-func (intent *Intent) hasObsoleteListener(b *tree.Balancer) bool {
-	return b != nil && slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
-		isDesired := l.Protocol == tree.Prometheus || slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.key == l.Key() })
-		return !isDesired && intent.ownsListenerOrPool(l.Tags, l.Name, l.Pool)
-	})
 }
 
 // warnIfPeerPortPossible warns about an existing listener that is open to all clients if earlier listeners have moved the

@@ -139,14 +139,6 @@ func TestRanges_AdviceNamesOnlyPrivateHost(t *testing.T) {
 	}
 }
 
-func TestRanges_PeerPortAfterObsoleteListener(t *testing.T) {
-	e := newExposure((*exposure).ranges, (*exposure).existing)
-	e.Service.Spec.Ports[0].Port = 1026
-	if _, err := e.resolve(t); err == nil {
-		t.Error("port 1026 is accepted, although it follows the peer port of the listener that it replaces")
-	}
-}
-
 func TestGlobalIPv6_Outcomes(t *testing.T) {
 	const confined = "[0.0.0.0/0 2001:db8::/64 fc00::/7]"
 	ranges := func(all ...string) exposureEdit {

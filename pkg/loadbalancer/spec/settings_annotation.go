@@ -174,10 +174,8 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 //   - A value that this controller applies could later be taken for one that an operator set in Octavia.
 //   - Allowed CIDRs that an operator set would be lost when their listener is deleted.
 //   - A port that serves without a protection could be taken for a new one while its listener is recreated.
-//   - After its obsolete listener is deleted, an unpublished load balancer could be taken for a new one, whose peer ports are known.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
-	lacksRecord := !intent.lastApplied.Exists() && intent.applied.AdmittedPorts.HasValue()
-	firstRecordOfPorts := lacksRecord && (intent.hasIngress || intent.hasObsoleteListener(actual.Balancer))
+	firstRecordOfPorts := intent.hasIngress && !intent.lastApplied.Exists() && intent.applied.AdmittedPorts.HasValue()
 	if intent = intent.withManualSettingsFromActual(actual); intent.adopting || firstRecordOfPorts {
 		return intent.Settings(actual, false)
 	}
