@@ -164,7 +164,7 @@ func (in *Input) explainUnmetRequest(c choice) error {
 		if !in.isSoleUser() {
 			return addressError(desired.Address, c.current.Address+" stays attached: "+in.cannotDetachReason())
 		}
-	case in.Actual.Claims.Private != "":
+	case in.Actual.Claims.Private != "" && !desired.Unusable:
 		return addressError(desired.Address, "it is not attached: "+in.Actual.Claims.Private)
 	case !in.ownsBalancer() && desired.Address != "":
 		return addressError(desired.Address, "it is not attached: "+notOwnerMessage)

@@ -142,6 +142,9 @@ func TestDecide_Sharing(t *testing.T) {
 		"a guest leads":         {changes{guest, idle, leads, ofAPI, claim(first, tree.Claim{Title: tree.Holder})}, "attach", ""},
 		"a guest inherits":      {changes{guest, ofAPI, claim(first, tree.Claim{Title: tree.Heir})}, "attach+own", ""},
 		"a listener is private": {changes{idle, func(g *address.Input) { g.Actual.Claims.Private = "api is internal" }}, "hold", "api is internal"},
+		"private, and needs none": {changes{idle, func(g *address.Input) {
+			g.Actual.Claims.Private, g.Desired.FloatingIP.Unusable = "api is internal", true
+		}}, "hold", ""},
 		"internal, with guests": {changes{internal, shared}, "hold", "stays attached"},
 		"gone, with guests":     {changes{gone, shared}, "ignore", ""},
 		"becomes a guest":       {changes{moving, guest}, "release", ""},
