@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -46,7 +47,7 @@ These annotations protect a Service on another cloud, and have no effect here. T
 // annotationsPage gives each annotation a heading, so that a link or a search leads to it. A table would break the names.
 func annotationsPage(b *bytes.Buffer) {
 	b.WriteString(annotationsHead)
-	for _, group := range spec.Groups {
+	for _, group := range setting.Groups {
 		fmt.Fprintf(b, "\n## %s\n", group.Title)
 		for _, a := range group.Annotations {
 			annotationEntry(b, a)
@@ -58,7 +59,7 @@ func annotationsPage(b *bytes.Buffer) {
 	}
 }
 
-func annotationEntry(b *bytes.Buffer, a spec.Annotation) {
+func annotationEntry(b *bytes.Buffer, a setting.Annotation) {
 	fmt.Fprintf(b, "\n### %s\n\n%s\n\n- Value: %s\n", annotationName(a), a.Meaning, annotationValue(a))
 	if a.Default != "" {
 		fmt.Fprintf(b, "- Default: %s\n", a.Default)
@@ -74,28 +75,28 @@ func annotationEntry(b *bytes.Buffer, a spec.Annotation) {
 	}
 }
 
-func annotationName(a spec.Annotation) string {
+func annotationName(a setting.Annotation) string {
 	if a.OnlyPort {
 		return nameForPort(a)
 	}
 	return codeCell(a.Key())
 }
 
-func nameForPort(a spec.Annotation) string { return codeCell(spec.Prefix + "port.PORT." + a.Name) }
+func nameForPort(a setting.Annotation) string { return codeCell(spec.Prefix + "port.PORT." + a.Name) }
 
-func annotationValue(a spec.Annotation) string {
+func annotationValue(a setting.Annotation) string {
 	text := string(a.Kind)
 	if len(a.Values) > 0 {
 		of := " "
-		if a.Kind == spec.List {
+		if a.Kind == setting.List {
 			of = " of "
 		}
 		text += of + "`" + strings.Join(a.Values, "`, `") + "`"
 	}
 	switch {
-	case a.Kind == spec.Int && a.Max > 0:
+	case a.Kind == setting.Int && a.Max > 0:
 		text += fmt.Sprintf(", %d to %d", a.Min, a.Max)
-	case a.Kind == spec.Int:
+	case a.Kind == setting.Int:
 		text += fmt.Sprintf(", %d or more", a.Min)
 	}
 	return text

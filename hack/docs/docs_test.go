@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/setting"
 )
 
 // TestPages_UpToDate holds the pages in the tree to the code.
@@ -41,7 +41,7 @@ func TestPages_Check(t *testing.T) {
 func TestPages_AllAnnotations(t *testing.T) {
 	var page bytes.Buffer
 	annotationsPage(&page)
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if heading := "\n### " + annotationName(a) + "\n"; !strings.Contains(page.String(), heading) {
 			t.Errorf("the page does not have %s", a.Name)
 		}

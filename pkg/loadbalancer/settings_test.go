@@ -14,7 +14,7 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/internal/testing/skip"
-	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/setting"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -178,11 +178,11 @@ func write(s *v1.Service, pairs ...string) {
 }
 
 func settingKey(name string) string {
-	i := slices.IndexFunc(spec.Annotations, func(a spec.Annotation) bool { return a.Name == name })
-	if spec.Annotations[i].OnlyPort {
+	i := slices.IndexFunc(setting.Annotations, func(a setting.Annotation) bool { return a.Name == name })
+	if setting.Annotations[i].OnlyPort {
 		return prefix + "port.80." + name
 	}
-	return spec.Annotations[i].Key()
+	return setting.Annotations[i].Key()
 }
 
 // TestAnnotations_ChangedOrRemoved: after each step a Service that is served has what a
@@ -196,7 +196,7 @@ func TestAnnotations_ChangedOrRemoved(t *testing.T) {
 			`[LoadBalancerClass "silver"]`, "lb-method=LEAST_CONNECTIONS", "tags=silver"))
 		p := w.start()
 		rows := w.rows()
-		for _, a := range spec.Annotations {
+		for _, a := range setting.Annotations {
 			if _, ok := rows[a.Name]; ok == (elsewhereTested[a.Name] != "") {
 				t.Errorf("%s: want either a row or a reason for none", a.Name)
 			}

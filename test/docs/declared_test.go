@@ -15,8 +15,8 @@ import (
 	"underlay/internal/telemetry"
 	"underlay/pkg/config/confwatch"
 	"underlay/pkg/instances"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/signals"
-	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
 	"underlay/pkg/volumes/controller"
@@ -124,7 +124,7 @@ func TestAnnotations_PrintedWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	var bare []string
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if !a.OnlyPort && !strings.Contains(string(reference), "`"+a.Key()+"`") {
 			t.Errorf("the reference lacks %s", a.Key())
 		}

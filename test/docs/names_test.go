@@ -17,6 +17,7 @@ import (
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/readiness"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	volume "underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
@@ -37,7 +38,7 @@ var (
 // isAnnotation reports whether Underlay reads or writes an annotation of a Service.
 func isAnnotation(key string) bool {
 	port := forPort.FindString(key)
-	return slices.ContainsFunc(spec.Annotations, func(a spec.Annotation) bool {
+	return slices.ContainsFunc(setting.Annotations, func(a setting.Annotation) bool {
 		if port != "" {
 			return a.PerPort && key == port+a.Name
 		}

@@ -18,6 +18,7 @@ import (
 
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	sandbox "underlay/sandbox/cluster"
 	shared "underlay/test/internal/testcluster"
@@ -95,7 +96,7 @@ func TestAdmissionPolicy(t *testing.T) {
 	})
 
 	others := map[string]string{spec.LoadBalancerID: "sharing", spec.LoadBalancerAddress: "addresses"}
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if a.FullKey {
 			continue // Kubernetes validates one of these itself
 		}
@@ -134,7 +135,7 @@ func TestAdmissionPolicy(t *testing.T) {
 		spec.Prefix + "preserve-client-ip", spec.Prefix + "delete-floatingip", spec.Prefix + "keepalive", "example.org/keep-floatingip", "keep-ip",
 		"service.beta.kubernetes.io/aws-load-balancer-ip-address-type", "external-dns.alpha.kubernetes.io/hostname",
 	}
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if a.Name != "keep-floatingip" {
 			harmless = append(harmless, a.Key())
 		}

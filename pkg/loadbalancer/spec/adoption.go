@@ -13,6 +13,9 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -33,13 +36,13 @@ const (
 
 // withUpdatedManualSettings returns a copy of the intent whose manualSettings, the values that an operator set directly
 // in Octavia, are up to date with f.Balancer. It reads only f.Version, f.Balancer, f.Shared and f.Exposed.
-func (intent Intent) withUpdatedManualSettings(f Facts) Intent {
+func (intent Intent) withUpdatedManualSettings(f facts.Facts) Intent {
 	adopts := intent.needsAdoption(f.Balancer, f.Shared)
 	upToDate := !adopts && (intent.manualSettings == nil || intent.manualSettingsCurrent)
 	if upToDate || intent.oversized {
 		return intent
 	}
-	r := intent.newResolver(Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed})
+	r := intent.newResolver(facts.Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed})
 	r.adopting = adopts
 	if f.Balancer != nil {
 		r.resolveBalancer()
@@ -62,7 +65,7 @@ func (intent Intent) withUpdatedManualSettings(f Facts) Intent {
 // withManualSettingsFromActual calls withUpdatedManualSettings for callers that do not know the Octavia API version. It
 // assumes the newest version.
 func (intent Intent) withManualSettingsFromActual(actual tree.Actual) Intent {
-	return intent.withUpdatedManualSettings(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
+	return intent.withUpdatedManualSettings(facts.Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
 }
 
 // needsAdoption reports whether another controller created b, and the values that were set on it directly in Octavia
@@ -119,10 +122,10 @@ func (builder *listenerBuilder) capturePortSettings(p *portIntent) {
 
 	desired = builder.buildListener(*p)
 	for _, row := range lists.Pointers(portSettings()) {
-		have, known := row.get(actual)
-		want, _ := row.get(desired)
-		if known && have != want && row.appliesTo(desired, builder.caps) {
-			builder.saveManualSetting(p, row.name, have)
+		have, known := row.Get(actual)
+		want, _ := row.Get(desired)
+		if known && have != want && row.AppliesTo(desired, builder.caps) {
+			builder.saveManualSetting(p, row.Name, have)
 		}
 	}
 }
@@ -130,10 +133,10 @@ func (builder *listenerBuilder) capturePortSettings(p *portIntent) {
 func (builder *listenerBuilder) captureListenerProtocol(p *portIntent, actual, desired *tree.Listener) {
 	switch {
 	case actual.Protocol == desired.Protocol, actual.Protocol == tree.Prometheus:
-	case isTerminatedHTTPS(actual):
-		builder.saveManualSetting(p, tlsContainer, ptr.Deref(actual.Settings.DefaultTLSContainerRef, ""))
+	case setting.IsTerminatedHTTPS(actual):
+		builder.saveManualSetting(p, setting.TlsContainer, ptr.Deref(actual.Settings.DefaultTLSContainerRef, ""))
 	default:
-		builder.saveManualSetting(p, protocol, string(actual.Protocol))
+		builder.saveManualSetting(p, setting.Protocol, string(actual.Protocol))
 	}
 }
 
@@ -146,10 +149,10 @@ func (builder *listenerBuilder) captureAllowedCIDRs(p *portIntent, actual *tree.
 
 func (builder *listenerBuilder) capturePoolSettings(p *portIntent, actual, desired *tree.Pool) {
 	if isProxyProtocol(actual.Protocol) && actual.Protocol != desired.Protocol {
-		builder.saveManualSetting(p, proxyProtocol, string(actual.Protocol))
+		builder.saveManualSetting(p, setting.ProxyProtocol, string(actual.Protocol))
 	}
 	if has := actual.Settings.Method; has != nil && *has != *desired.Settings.Method {
-		builder.saveManualSetting(p, method, *has)
+		builder.saveManualSetting(p, setting.Method, *has)
 	}
 	// Members count as tuned by an operator if one has a custom weight, is a backup, or has its own monitor address or
 	// port.
@@ -173,15 +176,15 @@ func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tr
 	if probesKubeProxy || builder.mustProbeKubeProxy(p) {
 		return
 	}
-	if !p.monitor.enabled.value && !p.hasInvalidAnnotation(enableMonitor) {
-		builder.saveManualSetting(p, enableMonitor, "true")
+	if !p.monitor.enabled.Value && !p.hasInvalidAnnotation(setting.EnableMonitor) {
+		builder.saveManualSetting(p, setting.EnableMonitor, "true")
 	}
 	desired, _ := builder.chooseMonitor(new(*p))
 	if desired == nil || builder.fallbackMonitorPool(p) != nil {
 		return
 	}
 	if desired.Type != actual.Monitor.Type {
-		builder.saveManualSetting(p, monitorProtocol, actual.Monitor.Type)
+		builder.saveManualSetting(p, setting.MonitorProtocol, actual.Monitor.Type)
 	}
 	port := ptr.Deref(monitorPortOf(actual), 0)
 	if port != 0 || p.healthCheckNodePort != 0 && actual.Monitor.Type == "HTTP" {
@@ -202,9 +205,9 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 	saveIf(slices.ContainsFunc(builder.existing, unmonitored), stored.NoHealthMonitor, "true")
 	// With IP mode VIP, kube-proxy sends clients in the cluster straight to the pods, without the load balancer's TLS
 	// termination. Those clients might rely on connecting without TLS, so the Service keeps that IP mode.
-	annotatedMode, _ := builder.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
+	annotatedMode, _ := builder.lastApplied.Annotation(stored.AnnotationKey{Name: setting.IpMode})
 	bypassed := builder.publishedIPMode() == "vip" && annotatedMode == ""
-	saveIf(bypassed && slices.ContainsFunc(builder.existing, isTerminatedHTTPS), ipMode, "vip")
+	saveIf(bypassed && slices.ContainsFunc(builder.existing, setting.IsTerminatedHTTPS), setting.IpMode, "vip")
 	publishesVIP := builder.facts.Balancer.HasVIP(builder.publishedAddresses[v1.IPv4Protocol])
 	saveIf(builder.families[0] == v1.IPv6Protocol && publishesVIP, stored.WithoutFloatingIP, "true")
 	saveIf(builder.managedGroupEnforcesRanges(), stored.NoImplicitSources, "true")
@@ -217,8 +220,8 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 //   - settings for which Octavia fills in a default, which cannot be told apart from an operator's choice
 //   - values that were too long to save, and for which the annotation has the placeholder stored.ValueTooLong
 func cloudOverridesSavedValue(name, value string) bool {
-	isCertificate := name == tlsContainer || name == sniContainers
-	return isCertificate || annotationsByName[name].Default == octaviasDefault || value == stored.ValueTooLong
+	isCertificate := name == setting.TlsContainer || name == setting.SniContainers
+	return isCertificate || setting.ByName[name].Default == setting.OctaviasDefault || value == stored.ValueTooLong
 }
 
 func cloudOverridesAnySavedValue(all stored.ManualSettings) bool {
@@ -235,15 +238,15 @@ func cloudOverridesAnySavedValue(all stored.ManualSettings) bool {
 func (builder *listenerBuilder) refreshManualSettings() {
 	builder.manualSettings = maps.Clone(builder.manualSettings)
 	rows := append(slices.Clone(portSettings()),
-		portSetting{name: tlsContainer, onlyTLS: true, field: textField(func(l *tree.Listener) **string { return &l.Settings.DefaultTLSContainerRef })},
-		portSetting{name: sourceRangesSetting, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.AllowedCIDRs })})
+		setting.PortSetting{Name: setting.TlsContainer, OnlyTLS: true, Field: setting.TextField(func(l *tree.Listener) **string { return &l.Settings.DefaultTLSContainerRef })},
+		setting.PortSetting{Name: sourceRangesSetting, Field: setting.SortedListField(func(l *tree.Listener) *[]string { return &l.Settings.AllowedCIDRs })})
 	for _, l := range builder.existing {
 		for _, row := range rows {
-			key := stored.ManualSettingKey{Name: row.name, Port: l.Key().String()}
-			if value, saved := builder.manualSettings[key]; !saved || !cloudOverridesSavedValue(row.name, value) {
+			key := stored.ManualSettingKey{Name: row.Name, Port: l.Key().String()}
+			if value, saved := builder.manualSettings[key]; !saved || !cloudOverridesSavedValue(row.Name, value) {
 				continue
 			}
-			if now, known := row.get(l); known && (isTerminatedHTTPS(l) || !row.onlyTLS) {
+			if now, known := row.Get(l); known && (setting.IsTerminatedHTTPS(l) || !row.OnlyTLS) {
 				builder.manualSettings[key] = now
 			}
 		}
@@ -255,7 +258,7 @@ func (builder *listenerBuilder) refreshManualSettings() {
 func (intent Intent) ManualSettings() string {
 	var all []string
 	for _, group := range intent.manualSettings.GroupByNameAndValue() {
-		if group.Ports[0] != "" && annotationsByName[group.Name].Default != octaviasDefault {
+		if group.Ports[0] != "" && setting.ByName[group.Name].Default != setting.OctaviasDefault {
 			all = append(all, group.Name+"="+text.Short(group.Value)+" ("+strings.Join(lists.Abridged(group.Ports, 5), ", ")+")")
 		}
 	}
@@ -269,12 +272,12 @@ func (r *resolver) warnAboutManualSettings() {
 		ports := strings.Join(lists.Abridged(group.Ports, 5), ", ")
 		switch group.Name {
 		case sourceRangesSetting:
-			r.addAdvice(ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
-				ports, strings.Join(lists.Abridged(splitCommas(group.Value), 10), ", "), sourceRangesField)
-		case proxyProtocol:
+			r.report.Advise(problem.ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
+				ports, strings.Join(lists.Abridged(setting.SplitCommas(group.Value), 10), ", "), sourceRangesField)
+		case setting.ProxyProtocol:
 			version := map[bool]string{false: "v1", true: "v2"}[tree.Protocol(group.Value) == tree.ProxyV2]
-			r.addAdvice(ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",
-				ports, Prefix+proxyProtocol, version)
+			r.report.Advise(problem.ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",
+				ports, setting.Prefix+setting.ProxyProtocol, version)
 		}
 	}
 }
@@ -284,7 +287,7 @@ func (r *resolver) warnAboutManualSettings() {
 func NotedClients(service *v1.Service, port tree.Key) []string {
 	last := Input{Service: service}.lastApplied()
 	if allowed, found := last.ManualSettingsFor(service.Namespace+"/"+service.Name).ValueForPort(port, sourceRangesSetting); found {
-		return splitCommas(allowed)
+		return setting.SplitCommas(allowed)
 	}
 	return nil
 }

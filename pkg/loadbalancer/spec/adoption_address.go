@@ -10,6 +10,8 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -18,13 +20,13 @@ import (
 // that clients use. The field takes effect again when its value changes or the Service loses its floating IP.
 func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 	requested, current := intent.floating.address, intent.currentFloatingIP(actual)
-	differs := intent.requestsAddressInSpec() && current != nil && current.Address != requested.value
+	differs := intent.requestsAddressInSpec() && current != nil && current.Address != requested.Value
 	if differs && intent.addressRequestPredatesAdoption(actual, current) {
-		intent.floating.address = setting[string]{}
-		intent.applied.IgnoredAddress.Set(requested.value)
-		intent.notices = slices.Clone(intent.notices)
-		intent.warn(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or see docs/how-to/move-to-underlay.md#addresses-after-a-migration to switch addresses",
-			requested.key, requested.value, current.Address)
+		intent.floating.address = setting.Value[string]{}
+		intent.applied.IgnoredAddress.Set(requested.Value)
+		intent.report.Notices = slices.Clone(intent.report.Notices)
+		intent.report.Warn(problem.SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or see docs/how-to/move-to-underlay.md#addresses-after-a-migration to switch addresses",
+			requested.Key, requested.Value, current.Address)
 	} else if !differs && intent.lastApplied.IgnoredAddress.HasValue() {
 		intent.lastApplied.IgnoredAddress.Remove()
 	}
@@ -34,12 +36,12 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 // requestsAddressInSpec reports whether the Service requests its floating IP in spec.loadBalancerIP rather than in the
 // load-balancer-ip annotation.
 func (intent *Intent) requestsAddressInSpec() bool {
-	return intent.floating.address.value != "" && intent.floating.address.key != Prefix+balancerIP
+	return intent.floating.address.Value != "" && intent.floating.address.Key != setting.Prefix+setting.BalancerIP
 }
 
 // addressRequestWasIgnored reports whether the last reconcile ignored the current value of spec.loadBalancerIP.
 func (intent *Intent) addressRequestWasIgnored() bool {
-	return intent.requestsAddressInSpec() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.value)
+	return intent.requestsAddressInSpec() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.Value)
 }
 
 // addressRequestPredatesAdoption reports whether spec.loadBalancerIP is unchanged since another controller managed the
@@ -70,15 +72,15 @@ func (intent *Intent) currentFloatingIP(actual tree.Actual) *tree.FloatingIP {
 // StaysPrivate returns a warning if an external Service must keep its private address, and nil otherwise.
 // cloud-provider-openstack gave no floating IP to a Service whose first IP family is IPv6, even if its VIP is IPv4.
 // Such a Service gets no floating IP after the migration either, unless it sets the load-balancer-ip annotation.
-func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
+func (intent Intent) StaysPrivate(actual tree.Actual) *problem.Notice {
 	b := actual.Balancer
 	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.HasServiceWideValue(stored.WithoutFloatingIP)
-	if !adoptedWithoutFloatingIP || intent.floating.address.key == Prefix+balancerIP {
+	if !adoptedWithoutFloatingIP || intent.floating.address.Key == setting.Prefix+setting.BalancerIP {
 		return nil
 	}
 	if !b.HasVIP(intent.publishedAddresses[v1.IPv4Protocol]) || slices.ContainsFunc(actual.FloatingIPs, b.Behind) {
 		return nil
 	}
-	return &Notice{Reason: SettingIsFixed, Advice: true, Message: "the Service prefers IPv6, and was adopted without a floating IP, so it keeps the address " +
+	return &problem.Notice{Reason: problem.SettingIsFixed, Advice: true, Message: "the Service prefers IPv6, and was adopted without a floating IP, so it keeps the address " +
 		b.Public().Address + "; make the Service internal, or attach a floating IP to port " + b.Public().PortID}
 }

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
 )
 
 // unknownAnnotation is a Service-wide annotation that has no effect, but seems to be meant for this controller,
@@ -32,7 +33,7 @@ type unknownAnnotation struct {
 // serviceWideKeys maps the name of each Service-wide annotation, without any prefix, to its key.
 var serviceWideKeys = sync.OnceValue(func() map[string]string {
 	keys := map[string]string{}
-	for _, a := range Annotations {
+	for _, a := range setting.Annotations {
 		if !a.OnlyPort {
 			keys[path.Base(a.Name)] = a.Key()
 		}
@@ -47,11 +48,11 @@ var serviceWideNames = sync.OnceValue(func() []string { return slices.Sorted(map
 func findUnknownAnnotations(service *v1.Service) (found []unknownAnnotation) {
 	found = findProtectionsOfOtherProviders(service.Annotations)
 	for key, value := range service.Annotations {
-		_, _, perPort := splitPortKey(key)
+		_, _, perPort := setting.SplitPortKey(key)
 		if perPort || serviceWideKeys()[path.Base(key)] == key || !mayBeOurKey(key) {
 			continue
 		}
-		if a := interpretUnknownAnnotation(key, value); strings.HasPrefix(key, Prefix) || a.intended != "" || a.meant != "" {
+		if a := interpretUnknownAnnotation(key, value); strings.HasPrefix(key, setting.Prefix) || a.intended != "" || a.meant != "" {
 			found = append(found, a)
 		}
 	}
@@ -62,7 +63,7 @@ func findUnknownAnnotations(service *v1.Service) (found []unknownAnnotation) {
 // mayBeOurKey reports whether an annotation key may be meant for this controller. Other cloud providers share the prefix
 // service.beta.kubernetes.io, and begin their names with their own, as in aws-load-balancer-internal.
 func mayBeOurKey(key string) bool {
-	if strings.HasPrefix(key, Prefix) {
+	if strings.HasPrefix(key, setting.Prefix) {
 		return true
 	}
 	prefix, name := path.Split(key)
@@ -83,8 +84,8 @@ func mayBeOurKey(key string) bool {
 
 // exactKeyForName returns the key of the known Service-wide or per-port annotation with this name, or "".
 func exactKeyForName(name string) string {
-	if _, perPortName, ok := splitPortKey(Prefix + name); ok && annotationsByName[perPortName].PerPort {
-		return Prefix + name
+	if _, perPortName, ok := setting.SplitPortKey(setting.Prefix + name); ok && setting.ByName[perPortName].PerPort {
+		return setting.Prefix + name
 	}
 	return serviceWideKeys()[name]
 }
@@ -109,20 +110,20 @@ func interpretUnknownAnnotation(key, value string) unknownAnnotation {
 	a.keepsFloatingIP = words.Have("keep", "retain", "preserve", "keepfloating") && words.Have("floating", "fip", "ip", "address") &&
 		!words.Have("client", "source") && !config.IsOff(value)
 	switch {
-	case known == Prefix+promRanges: // prometheus-port is rejected without it
+	case known == setting.Prefix+setting.PromRanges: // prometheus-port is rejected without it
 		a.meant, a.intended = "", known
-	case known == Prefix+vipGroups && !config.IsOff(value):
+	case known == setting.Prefix+setting.VipGroups && !config.IsOff(value):
 		a.meant, a.intended = config.SourceRanges, known
 	case a.keepsFloatingIP:
-		a.intended = Prefix + keepFloatingIP
+		a.intended = setting.Prefix + setting.KeepFloatingIP
 	case a.meant == config.Internal:
-		a.intended = internalLB
+		a.intended = setting.InternalLB
 	case a.meant == config.SourceRanges:
-		a.intended = sourceRanges
+		a.intended = setting.SourceRanges
 	case a.meant == config.TLS:
 		a.intended = known
-	case a.meant == "" && known == "" && strings.HasPrefix(key, Prefix) && namesSecurityGroups(words, value):
-		a.meant, a.advice = config.SourceRanges, "remove it, and limit the clients with "+sourceRangesField+" or "+Prefix+vipGroups
+	case a.meant == "" && known == "" && strings.HasPrefix(key, setting.Prefix) && namesSecurityGroups(words, value):
+		a.meant, a.advice = config.SourceRanges, "remove it, and limit the clients with "+sourceRangesField+" or "+setting.Prefix+setting.VipGroups
 		return a
 	}
 	a.advice = "use " + a.intended + " instead, or remove it"

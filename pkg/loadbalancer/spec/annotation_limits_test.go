@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -33,7 +34,7 @@ func TestLength_LimitsOfTheCloud(t *testing.T) {
 
 // Kubernetes allows 256 KiB for all annotations of an object, those that the controller writes included.
 func TestLength_SettingsAnnotation(t *testing.T) {
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		for _, unit := range []string{"a", " ", ",", "," + strings.Repeat("a", 200)} {
 			s := annotated(map[string]string{"default-tls-container-ref": cert})
 			s.Annotations[a.Key()] = "h2" + strings.Repeat(unit, 200_000/len(unit))

@@ -18,20 +18,18 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 )
 
-const (
-	// maxTextLength is the maximum length of names, descriptions and references in Octavia and Neutron.
-	// Source: octavia/api/v2/types; neutron_lib/db/constants.py.
-	maxTextLength = 255
-	// maxRecordedBytes limits the total size of the annotations that are copied into the LoadBalancerSettings
-	// annotation. Kubernetes allows 256 KiB for all annotations of an object.
-	maxRecordedBytes = 96 << 10
-)
+// maxRecordedBytes limits the total size of the annotations that are copied into the LoadBalancerSettings annotation.
+// Kubernetes allows 256 KiB for all annotations of an object.
+const maxRecordedBytes = 96 << 10
 
 // reader parses the annotations of one Service and collects the validation problems.
 type reader struct {
-	problems
+	problem.Problems
 	// rawValues holds the unparsed annotation values by key.
 	rawValues map[string]string
 	ports     portIndex
@@ -55,14 +53,14 @@ type reader struct {
 // rejectWholeService records a problem that makes the whole Service invalid, instead of only the one setting. It is for
 // well-formed values that must be neither applied nor ignored, such as a value that cloud.conf forbids.
 func (r *reader) rejectWholeService(key, value, message, advice string) {
-	r.reject(key, value, message, advice)
+	r.Reject(key, value, message, advice)
 	r.blockingKeys = append(r.blockingKeys, key)
 }
 
 // rejectConflictingValue records a problem for a value that conflicts with other settings. If the Service has no
 // address yet, the problem makes the whole Service invalid, because there is no previous value to keep.
 func (r *reader) rejectConflictingValue(key, value, message, advice string) {
-	r.reject(key, value, message, advice)
+	r.Reject(key, value, message, advice)
 	if !r.hasIngress {
 		r.blockingKeys = append(r.blockingKeys, key)
 	}
@@ -76,15 +74,6 @@ type annotationScope struct {
 	portRefs []string
 }
 
-// setting is a parsed value together with the annotation that set it.
-type setting[T any] struct {
-	value T
-	// key is the key of the annotation that sets the value, or "" if the value is a default.
-	key string
-	// perPort is true if that annotation is for a single port.
-	perPort bool
-}
-
 func (r *reader) serviceScope() annotationScope { return annotationScope{reader: r} }
 
 // sanitizeAnnotations trims the values in r.rawValues. It rejects values that are too long, that cloud.conf forbids, or
@@ -95,8 +84,8 @@ func (r *reader) serviceScope() annotationScope { return annotationScope{reader:
 func (r *reader) sanitizeAnnotations(in Input) {
 	texts, remainingBytes := make(map[string]string, len(r.rawValues)), maxRecordedBytes
 	for _, key := range slices.Sorted(maps.Keys(r.rawValues)) {
-		a, text, size := annotationsByName[annotationName(key)], strings.TrimSpace(r.rawValues[key]), 0
-		if a.Name == tags || slices.Contains(tagAnnotations, a.Name) || needsResetOnRemoval(a.Name) {
+		a, text, size := setting.ByName[setting.NameOf(key)], strings.TrimSpace(r.rawValues[key]), 0
+		if a.Name == setting.Tags || slices.Contains(tagAnnotations, a.Name) || needsResetOnRemoval(a.Name) {
 			encoded, _ := json.Marshal(text) // strings always marshal
 			size = len(key) + len(encoded)
 		}
@@ -104,11 +93,11 @@ func (r *reader) sanitizeAnnotations(in Input) {
 		case !r.exemptions.allows(&in.Config, a.Name, text):
 			r.rejectWholeService(key, text, notAllowedMessage(a.Restriction()), restrictionAdvice[a.Restriction()])
 		case a.MaxLength > 0 && utf8.RuneCountInString(text) > a.MaxLength:
-			r.reject(key, text, "is too long", fmt.Sprintf("the cloud accepts at most %d characters", a.MaxLength))
+			r.Reject(key, text, "is too long", fmt.Sprintf("the cloud accepts at most %d characters", a.MaxLength))
 		case size > remainingBytes:
-			r.reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records are limited to %d KiB in total", LoadBalancerSettings, maxRecordedBytes>>10))
+			r.Reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records are limited to %d KiB in total", setting.LoadBalancerSettings, maxRecordedBytes>>10))
 		case isIgnoredForWhitespace(in, key):
-			r.reject(key, r.rawValues[key], "has leading or trailing whitespace", "remove the whitespace to apply it")
+			r.Reject(key, r.rawValues[key], "has leading or trailing whitespace", "remove the whitespace to apply it")
 		default:
 			texts[key], remainingBytes = text, remainingBytes-size
 		}
@@ -118,49 +107,49 @@ func (r *reader) sanitizeAnnotations(in Input) {
 
 // isSet reports whether the annotation is set under the key. An empty bool or number counts as unset, because Helm
 // charts write such values and kubernetes/cloud-provider-openstack uses the default for them.
-func (r *reader) isSet(a Annotation, key string) bool {
+func (r *reader) isSet(a setting.Annotation, key string) bool {
 	text, ok := r.rawValues[key]
-	return ok && (text != "" || a.Kind != Bool && a.Kind != Int)
+	return ok && (text != "" || a.Kind != setting.Bool && a.Kind != setting.Int)
 }
 
 // text returns the unparsed value of the named annotation, or defaultValue if it is unset. An empty value counts as set
 // and overrides the default, unless the annotation is a Bool or an Int.
-func (s annotationScope) text(name, defaultValue string) setting[string] {
-	a := annotationsByName[name]
+func (s annotationScope) text(name, defaultValue string) setting.Value[string] {
+	a := setting.ByName[name]
 	for _, portRef := range s.portRefs {
-		if key := portPrefix + portRef + "." + name; a.PerPort && s.isSet(a, key) {
-			return setting[string]{s.rawValues[key], key, true}
+		if key := setting.PortPrefix + portRef + "." + name; a.PerPort && s.isSet(a, key) {
+			return setting.Value[string]{s.rawValues[key], key, true}
 		}
 	}
 	if !a.OnlyPort && s.isSet(a, a.Key()) {
-		return setting[string]{s.rawValues[a.Key()], a.Key(), false}
+		return setting.Value[string]{s.rawValues[a.Key()], a.Key(), false}
 	}
-	return setting[string]{value: defaultValue}
+	return setting.Value[string]{Value: defaultValue}
 }
 
 // parseAnnotation parses an annotation with convert, and returns the default if it is unset or invalid. convert's
 // second result is "" for a valid value. Otherwise it tells the user how to correct the value, and is recorded in a
 // Problem.
-func parseAnnotation[T any](s annotationScope, name string, defaultValue T, convert func(text string) (T, string)) setting[T] {
+func parseAnnotation[T any](s annotationScope, name string, defaultValue T, convert func(text string) (T, string)) setting.Value[T] {
 	found := s.text(name, "")
-	if found.key == "" {
-		return setting[T]{value: defaultValue}
+	if found.Key == "" {
+		return setting.Value[T]{Value: defaultValue}
 	}
-	got, advice := convert(found.value)
+	got, advice := convert(found.Value)
 	if advice != "" {
-		kind := annotationsByName[name].Kind
-		s.reject(found.key, found.value, "is not a "+cmp.Or(kindDescriptions[kind], string(kind)), advice)
+		kind := setting.ByName[name].Kind
+		s.Reject(found.Key, found.Value, "is not a "+cmp.Or(kindDescriptions[kind], string(kind)), advice)
 		got = defaultValue
 	}
-	return setting[T]{got, found.key, found.perPort}
+	return setting.Value[T]{got, found.Key, found.PerPort}
 }
 
 // kindDescriptions says how error messages refer to a Kind. Other kinds appear under their own name.
-var kindDescriptions = map[Kind]string{
-	Bool: "bool", Int: "valid number for this annotation", Enum: "valid value for this annotation", List: "valid value for this annotation",
+var kindDescriptions = map[setting.Kind]string{
+	setting.Bool: "bool", setting.Int: "valid number for this annotation", setting.Enum: "valid value for this annotation", setting.List: "valid value for this annotation",
 }
 
-func (s annotationScope) boolean(name string, defaultValue bool) setting[bool] {
+func (s annotationScope) boolean(name string, defaultValue bool) setting.Value[bool] {
 	return parseAnnotation(s, name, defaultValue, func(text string) (bool, string) {
 		if text != "true" && text != "false" {
 			return false, "use true or false"
@@ -169,10 +158,10 @@ func (s annotationScope) boolean(name string, defaultValue bool) setting[bool] {
 	})
 }
 
-func (s annotationScope) integer(name string, defaultValue int) setting[int] {
+func (s annotationScope) integer(name string, defaultValue int) setting.Value[int] {
 	return parseAnnotation(s, name, defaultValue, func(text string) (int, string) {
 		got, err := strconv.Atoi(text)
-		switch a := annotationsByName[name]; {
+		switch a := setting.ByName[name]; {
 		case err == nil && got >= a.Min && (a.Max == 0 || got <= a.Max):
 			return got, ""
 		case a.Max > 0:
@@ -184,36 +173,28 @@ func (s annotationScope) integer(name string, defaultValue int) setting[int] {
 }
 
 // enum parses an annotation as one of its declared values, in canonical spelling. An empty value yields the default.
-func (s annotationScope) enum(name, defaultValue string) setting[string] {
+func (s annotationScope) enum(name, defaultValue string) setting.Value[string] {
 	return parseAnnotation(s, name, defaultValue, func(text string) (string, string) {
-		if got, ok := annotationsByName[name].canonicalValue(text); ok || text == "" {
+		if got, ok := setting.ByName[name].CanonicalValue(text); ok || text == "" {
 			return cmp.Or(got, defaultValue), ""
 		}
-		return "", "use " + config.Alternatives(annotationsByName[name].Values)
+		return "", "use " + config.Alternatives(setting.ByName[name].Values)
 	})
 }
 
-// canonicalValue returns the declared value that matches text. An annotation without declared values accepts any text.
-func (a Annotation) canonicalValue(text string) (string, bool) {
-	if got := lists.First(a.Values, func(v string) bool { return v == text || !a.Exact && strings.EqualFold(v, text) }); got != nil {
-		return *got, true
-	}
-	return text, len(a.Values) == 0
-}
-
 // list parses a comma-separated annotation. If the annotation declares values, each item must be one of them.
-func (s annotationScope) list(name string) setting[[]string] {
+func (s annotationScope) list(name string) setting.Value[[]string] {
 	return parseAnnotation(s, name, nil, func(text string) ([]string, string) {
-		if items, ok := parseList(text, annotationsByName[name].canonicalValue); ok {
+		if items, ok := parseList(text, setting.ByName[name].CanonicalValue); ok {
 			return items, ""
 		}
-		return nil, "use " + config.Alternatives(annotationsByName[name].Values) + ", separated by commas"
+		return nil, "use " + config.Alternatives(setting.ByName[name].Values) + ", separated by commas"
 	})
 }
 
 // parseList splits text at commas and parses each item. It returns false if an item is invalid.
 func parseList(text string, parse func(string) (string, bool)) (items []string, ok bool) {
-	items = splitCommas(text)
+	items = setting.SplitCommas(text)
 	for i := range items {
 		if items[i], ok = parse(items[i]); !ok {
 			return nil, false
@@ -222,13 +203,8 @@ func parseList(text string, parse func(string) (string, bool)) (items []string, 
 	return items, true
 }
 
-// splitCommas splits text at commas, trims the items and drops empty ones. The result is never nil.
-func splitCommas(text string) []string {
-	return lists.Filter(lists.Map(strings.Split(text, ","), strings.TrimSpace), func(item string) bool { return item != "" })
-}
-
 // uuid parses an annotation as an OpenStack ID. An empty value yields the default.
-func (s annotationScope) uuid(name, defaultValue string) setting[string] {
+func (s annotationScope) uuid(name, defaultValue string) setting.Value[string] {
 	return parseAnnotation(s, name, defaultValue, func(text string) (string, string) {
 		if id, ok := config.ParseUUID(text); ok || text == "" {
 			return cmp.Or(id, defaultValue), ""
@@ -237,7 +213,7 @@ func (s annotationScope) uuid(name, defaultValue string) setting[string] {
 	})
 }
 
-func (s annotationScope) uuids(name string) setting[[]string] {
+func (s annotationScope) uuids(name string) setting.Value[[]string] {
 	return parseAnnotation(s, name, nil, func(text string) ([]string, string) {
 		if ids, ok := parseList(text, config.ParseUUID); ok {
 			return lists.Unique(ids), ""
@@ -248,9 +224,9 @@ func (s annotationScope) uuids(name string) setting[[]string] {
 
 // cidrs parses an annotation as a list of CIDRs, and returns them masked and sorted. Commas and white space both
 // separate items, as in kubernetes/cloud-provider-openstack.
-func (s annotationScope) cidrs(name string) setting[[]netip.Prefix] {
+func (s annotationScope) cidrs(name string) setting.Value[[]netip.Prefix] {
 	return parseAnnotation(s, name, nil, func(text string) ([]netip.Prefix, string) {
-		got, err := parsePrefixes(strings.Fields(strings.ReplaceAll(text, ",", " ")))
+		got, err := ips.ParsePrefixes(strings.Fields(strings.ReplaceAll(text, ",", " ")))
 		if err != nil {
 			return nil, "use address/length, such as 192.0.2.0/24, separated by commas"
 		}
@@ -258,26 +234,9 @@ func (s annotationScope) cidrs(name string) setting[[]netip.Prefix] {
 	})
 }
 
-func parsePrefixes(items []string) ([]netip.Prefix, error) {
-	var all []netip.Prefix
-	for _, item := range items {
-		prefix, err := netip.ParsePrefix(strings.TrimSpace(item))
-		if err != nil {
-			return nil, fmt.Errorf("read CIDR %q: %w", item, err)
-		}
-		all = append(all, prefix.Masked())
-	}
-	return sortPrefixes(all), nil
-}
-
-func sortPrefixes(all []netip.Prefix) []netip.Prefix {
-	slices.SortFunc(all, netip.Prefix.Compare)
-	return slices.Compact(all)
-}
-
 // subnetNamePattern parses an annotation as a glob or regular expression for subnet names, with the same rules as
 // cloud.conf.
-func (s annotationScope) subnetNamePattern(name string) setting[string] {
+func (s annotationScope) subnetNamePattern(name string) setting.Value[string] {
 	return parseAnnotation(s, name, "", func(text string) (string, string) {
 		pattern, isExpression := strings.CutPrefix(strings.TrimPrefix(text, "!"), "~")
 		if _, err := regexp.Compile(pattern); isExpression && err != nil {
@@ -292,7 +251,7 @@ func (s annotationScope) subnetNamePattern(name string) setting[string] {
 
 // labels parses an annotation as a node selector: a map from label names to required values. A name that maps to ""
 // matches any value of that label.
-func (s annotationScope) labels(name, defaultValue string) setting[map[string]string] {
+func (s annotationScope) labels(name, defaultValue string) setting.Value[map[string]string] {
 	fallback, _ := parseLabels(defaultValue)
 	return parseAnnotation(s, name, fallback, func(text string) (map[string]string, string) {
 		got, ok := parseLabels(text)
@@ -305,7 +264,7 @@ func (s annotationScope) labels(name, defaultValue string) setting[map[string]st
 
 func parseLabels(text string) (map[string]string, bool) {
 	all := map[string]string{}
-	for _, item := range splitCommas(text) {
+	for _, item := range setting.SplitCommas(text) {
 		name, value, _ := strings.Cut(item, "=")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		if len(validation.IsQualifiedName(name)) > 0 || len(validation.IsValidLabelValue(value)) > 0 {
@@ -316,7 +275,7 @@ func parseLabels(text string) (map[string]string, bool) {
 	return all, true
 }
 
-func (s annotationScope) hostname(name string) setting[string] {
+func (s annotationScope) hostname(name string) setting.Value[string] {
 	return parseAnnotation(s, name, "", func(text string) (string, string) {
 		if _, err := netip.ParseAddr(text); err == nil {
 			return "", "use a DNS name: the Service publishes its IP address by default"

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -128,7 +129,7 @@ func outcomeOf(t *testing.T, name, port string, with map[string]string, value *s
 // TestAnnotations_EachHasEffect gives each declared annotation a value and
 // looks for what it changes.
 func TestAnnotations_EachHasEffect(t *testing.T) {
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if a.Written || a.Name == "load-balancer-id" || a.Name == "replace" { // the controller looks for these
 			continue
 		}
@@ -164,7 +165,7 @@ func TestAnnotations_EachHasEffect(t *testing.T) {
 
 // TestAnnotations_PerPort: the other listener stays as it is.
 func TestAnnotations_PerPort(t *testing.T) {
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if !a.PerPort {
 			continue
 		}
@@ -181,7 +182,7 @@ func TestAnnotations_PerPort(t *testing.T) {
 // TestAnnotations_Declarations: the reference page is made of them.
 func TestAnnotations_Declarations(t *testing.T) {
 	seen := map[string]bool{}
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if seen[a.Name] || a.Name == "" || a.Kind == "" || !strings.HasSuffix(a.Meaning, ".") && !strings.HasSuffix(a.Meaning, "`.") {
 			t.Errorf("%q: twice, or without kind, or without a sentence that says what it means: %q", a.Name, a.Meaning)
 		}
@@ -195,7 +196,7 @@ func TestAnnotations_Declarations(t *testing.T) {
 				t.Errorf("Kubernetes takes no annotation %s: %v", key, wrong)
 			}
 		}
-		if a.Kind == spec.Enum && len(a.Values) == 0 || a.OnlyPort && !a.PerPort {
+		if a.Kind == setting.Enum && len(a.Values) == 0 || a.OnlyPort && !a.PerPort {
 			t.Errorf("%s contradicts itself: %+v", a.Name, a)
 		}
 	}
@@ -203,15 +204,15 @@ func TestAnnotations_Declarations(t *testing.T) {
 
 // TestAnnotations_InvalidValues: each value that is not understood is named, with advice.
 func TestAnnotations_InvalidValues(t *testing.T) {
-	bad := map[spec.Kind][]string{
-		spec.Bool: {"yes", "1", "True"}, spec.Int: {"many", "1.5", "99999999999999999999", "-2"},
-		spec.Enum: {"nonsense"}, spec.UUID: {"a-name", "1234"}, spec.UUIDs: {"a-name", id("7") + ",x"},
-		spec.CIDRs: {"10.0.0.0", "10.0.0.0/33", "somewhere"}, spec.Addresses: {"10.0.0.256", "www", "fe80::1%eth0"},
-		spec.Pattern: {"~(", "a["}, spec.Labels: {"=x", "a b", "a=b c"}, spec.Hostname: {"A_b", "-a", "a..b", "192.0.2.1"},
+	bad := map[setting.Kind][]string{
+		setting.Bool: {"yes", "1", "True"}, setting.Int: {"many", "1.5", "99999999999999999999", "-2"},
+		setting.Enum: {"nonsense"}, setting.UUID: {"a-name", "1234"}, setting.UUIDs: {"a-name", id("7") + ",x"},
+		setting.CIDRs: {"10.0.0.0", "10.0.0.0/33", "somewhere"}, setting.Addresses: {"10.0.0.256", "www", "fe80::1%eth0"},
+		setting.Pattern: {"~(", "a["}, setting.Labels: {"=x", "a b", "a=b c"}, setting.Hostname: {"A_b", "-a", "a..b", "192.0.2.1"},
 	}
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		values := bad[a.Kind]
-		if a.Kind == spec.List && len(a.Values) > 0 {
+		if a.Kind == setting.List && len(a.Values) > 0 {
 			values = []string{"nonsense", a.Values[0] + ",nonsense"}
 		}
 		if a.Exact {

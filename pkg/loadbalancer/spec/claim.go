@@ -12,6 +12,8 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -62,10 +64,10 @@ func ClaimOf(in Input) Claim {
 		Valid:      err == nil,
 		Internal:   intent.internal,
 		Undecided:  intent.mayBeMeantInternal && !intent.lastApplied.Exists(),
-		FloatingIP: intent.floating.address.value,
-		VIP:        intent.vip.addresses[v1.IPv4Protocol].value,
-		VIP6:       intent.vip.addresses[v1.IPv6Protocol].value,
-		PortID:     intent.vip.port.value,
+		FloatingIP: intent.floating.address.Value,
+		VIP:        intent.vip.addresses[v1.IPv4Protocol].Value,
+		VIP6:       intent.vip.addresses[v1.IPv6Protocol].Value,
+		PortID:     intent.vip.port.Value,
 		Ignored:    intent.addressRequestWasIgnored(),
 		Shown:      cmp.Or(published...),
 		SharedWith: intent.lastApplied.SharedWith.Value(),
@@ -74,7 +76,7 @@ func ClaimOf(in Input) Claim {
 	lackedProtection := intent.lastApplied.AdmittedPorts.HasValue() && intent.lastApplied.LimitedBy.Is(stored.ByNodes)
 	c.Unenforced = intent.hasSourceRanges && lackedProtection && !in.Config.AllowUnenforcedRanges
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // without a status, the annotations may be copied from another Service
-		recorded := in.Service.Annotations[LoadBalancerAddress]
+		recorded := in.Service.Annotations[setting.LoadBalancerAddress]
 		c.HadPortID = cmp.Or(intent.lastApplied.PortID.Value(), intent.lastApplied.SharedPortID.Value())
 		c.Recorded = recorded == c.Shown || slices.Contains(published, recorded)
 	}
@@ -97,14 +99,14 @@ type Mentions struct {
 // MentionsOf returns the addresses, VIP port and shared load balancer that a Service refers to.
 func MentionsOf(service *v1.Service) Mentions {
 	m := Mentions{Addresses: ShownAddresses(service)}
-	for _, text := range splitCommas(AskedAddress(service)) {
-		m.Addresses = append(m.Addresses, canonicalIP(text))
+	for _, text := range setting.SplitCommas(AskedAddress(service)) {
+		m.Addresses = append(m.Addresses, ips.Canonical(text))
 	}
 	if text := strings.TrimSpace(service.Annotations[PortID]); text != "" {
 		port, _ := config.ParseUUID(text)
 		m.Addresses = append(m.Addresses, port)
 	}
-	m.SharedWith = stored.ParseSharedWith(service.Annotations[LoadBalancerSettings])
+	m.SharedWith = stored.ParseSharedWith(service.Annotations[setting.LoadBalancerSettings])
 	return m
 }
 
@@ -121,7 +123,7 @@ func ShownAddress(service *v1.Service) string { return publishedAddresses(servic
 // AskedAddress returns the unparsed address request of a Service: its load-balancer-ip annotation if that is set, and
 // otherwise spec.loadBalancerIP.
 func AskedAddress(service *v1.Service) string {
-	return cmp.Or(strings.TrimSpace(service.Annotations[Prefix+balancerIP]), strings.TrimSpace(service.Spec.LoadBalancerIP))
+	return cmp.Or(strings.TrimSpace(service.Annotations[setting.Prefix+setting.BalancerIP]), strings.TrimSpace(service.Spec.LoadBalancerIP))
 }
 
 // PinnedAddress returns the IPv4 address that a Service explicitly requests. The controller does not release a floating
@@ -130,14 +132,14 @@ func PinnedAddress(service *v1.Service) string {
 	if DeclinesToKeep(service) {
 		return ""
 	}
-	isIPv4 := func(text string) bool { return familyOfAddress(text) == v1.IPv4Protocol }
-	return canonicalIP(cmp.Or(lists.Filter(splitCommas(AskedAddress(service)), isIPv4)...))
+	isIPv4 := func(text string) bool { return ips.FamilyOf(text) == v1.IPv4Protocol }
+	return ips.Canonical(cmp.Or(lists.Filter(setting.SplitCommas(AskedAddress(service)), isIPv4)...))
 }
 
 // AsksToKeep reports whether the Service requests that its floating IP be kept. Any non-empty value of keep-floatingip
 // other than "false" counts, even an invalid one, and so does an unknown annotation that may mean keep-floatingip.
 func AsksToKeep(service *v1.Service) bool {
-	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service) ||
+	return strings.TrimSpace(service.Annotations[setting.Prefix+setting.KeepFloatingIP]) != "" && !DeclinesToKeep(service) ||
 		mayAskToKeepFloatingIP(service, findUnknownAnnotations(service))
 }
 
@@ -153,7 +155,7 @@ func Retains(service *v1.Service, conf config.LoadBalancer, address string) bool
 
 // DeclinesToKeep reports whether keep-floatingip is explicitly false.
 func DeclinesToKeep(service *v1.Service) bool {
-	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) == "false"
+	return strings.TrimSpace(service.Annotations[setting.Prefix+setting.KeepFloatingIP]) == "false"
 }
 
 // WithoutKnownAddresses returns a copy of the intent that disregards the given published addresses. It is used when the
@@ -168,7 +170,7 @@ func (intent Intent) WithoutKnownAddresses(lost []string) Intent {
 // says that a new load balancer has replaced that one, it returns the new ID. A value that is not a UUID is returned
 // unchanged.
 func BalancerID(service *v1.Service) string {
-	text := strings.TrimSpace(service.Annotations[LoadBalancerID])
+	text := strings.TrimSpace(service.Annotations[setting.LoadBalancerID])
 	id, _ := config.ParseUUID(text)
 	return stored.BalancerIDsOf(service).CurrentIDFor(cmp.Or(id, text))
 }
@@ -187,8 +189,8 @@ func Differs(a, b *v1.Service) bool {
 	userAnnotations := func(s *v1.Service) map[string]string {
 		all := map[string]string{}
 		maps.Copy(all, s.Annotations)
-		delete(all, LoadBalancerAddress)
-		delete(all, LoadBalancerSettings)
+		delete(all, setting.LoadBalancerAddress)
+		delete(all, setting.LoadBalancerSettings)
 		return all
 	}
 	return a.UID != b.UID || (a.DeletionTimestamp == nil) != (b.DeletionTimestamp == nil) || !reflect.DeepEqual(a.Spec, b.Spec) || !maps.Equal(userAnnotations(a), userAnnotations(b))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -15,7 +16,7 @@ func TestAnnotations_EmptyIsUnset(t *testing.T) {
 	n := worker("n1", "10.0.0.11")
 	in := input(web(), n)
 	_, plain, _ := resolve(t, in, cloud(n))
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if !a.Upstream || a.Written || a.Name == spec.LoadBalancerID {
 			continue
 		}

@@ -1,7 +1,9 @@
 package spec
 
+import "underlay/pkg/loadbalancer/setting"
+
 // Names gives every annotation by the name under which Read looks for it.
-var Names = annotationsByName
+var Names = setting.ByName
 
 // MatchName and MatchTags select subnets.
 var (

@@ -6,6 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -24,7 +26,7 @@ type Checks struct {
 
 // Checks returns which optional cloud state the caller should read for this Service. f must already contain the
 // required state (see Needs), and the subnets if they can be read.
-func (intent Intent) Checks(f Facts) Checks {
+func (intent Intent) Checks(f facts.Facts) Checks {
 	r := intent.newResolver(f)
 	r.resolveBalancer()
 	ovn := r.caps.Provider == tree.OVN
@@ -38,7 +40,7 @@ func (intent Intent) Checks(f Facts) Checks {
 	filters := byManagedGroup || byAnyGroup || r.checksPublicNodePorts()
 	limitsClients := restricted || global || mayBeInternalOnly || publicVIP
 	return Checks{
-		UsableNetworks: global || internalIPv4 && slices.ContainsFunc(f.Subnets, f.mayNeedOwnIPv4Rule),
+		UsableNetworks: global || internalIPv4 && slices.ContainsFunc(f.Subnets, func(s neutron.Subnet) bool { return mayNeedOwnIPv4Rule(f, s) }),
 		Ports:          filters || r.needsPortsForMemberSubnets(),
 		Filters:        filters,
 		GroupAPI:       tree.IsAmphora(r.caps.Provider) && limitsClients,
@@ -46,15 +48,15 @@ func (intent Intent) Checks(f Facts) Checks {
 }
 
 // mayNeedOwnIPv4Rule reports whether the subnet could have internal clients that the private ranges do not cover.
-func (f Facts) mayNeedOwnIPv4Rule(s neutron.Subnet) bool {
-	return !s.IPv6 && !f.isExternalNetwork(s.NetworkID) && !neutron.Private(neutron.ParseRange(s.CIDR))
+func mayNeedOwnIPv4Rule(f facts.Facts, s neutron.Subnet) bool {
+	return !s.IPv6 && !f.IsExternalNetwork(s.NetworkID) && !neutron.Private(neutron.ParseRange(s.CIDR))
 }
 
 // needsPortsForMemberSubnets reports whether the configured member subnet might be wrong for some nodes. Their Neutron
 // ports are then needed to find the right subnet. See memberSubnetForFamily and isWrongMemberSubnet.
 func (r *resolver) needsPortsForMemberSubnets() bool {
-	public := r.facts.isExternalSubnet(r.configuredMemberSubnet()) || r.facts.isSharedPublicSubnet(r.configuredMemberSubnet())
-	chosen := r.facts.subnet(r.configuredMemberSubnet())
+	public := r.facts.IsExternalSubnet(r.configuredMemberSubnet()) || r.facts.IsSharedPublicSubnet(r.configuredMemberSubnet())
+	chosen := r.facts.Subnet(r.configuredMemberSubnet())
 	if chosen == nil {
 		return public
 	}
@@ -63,5 +65,5 @@ func (r *resolver) needsPortsForMemberSubnets() bool {
 	if matters && slices.ContainsFunc(r.nodes, outside) {
 		return true
 	}
-	return slices.ContainsFunc(r.families, func(family v1.IPFamily) bool { return family != familyOfSubnet(chosen) })
+	return slices.ContainsFunc(r.families, func(family v1.IPFamily) bool { return family != ips.FamilyOfSubnet(chosen) })
 }

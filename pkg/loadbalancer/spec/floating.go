@@ -14,13 +14,17 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // floatingIntent holds the floating IP settings of an external Service.
 type floatingIntent struct {
 	// If network is empty, Resolve searches for an external network. If address is empty, any address is acceptable.
-	network, address setting[string]
+	network, address setting.Value[string]
 	subnets          subnetSelector
 	portDescription  *string
 }
@@ -29,23 +33,23 @@ type floatingIntent struct {
 // class, the annotations, and then cloud.conf. The subnet's ID, name pattern and tags are not mixed: all three come
 // from the first source that sets any of them.
 func (s annotationScope) readFloatingIntent(conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
-	result := floatingIntent{network: s.uuid(floatNetworkID, conf.FloatingNetworkID)}
+	result := floatingIntent{network: s.uuid(setting.FloatNetworkID, conf.FloatingNetworkID)}
 	if class.FloatingNetworkID != "" {
-		result.network = setting[string]{value: class.FloatingNetworkID}
+		result.network = setting.Value[string]{Value: class.FloatingNetworkID}
 	}
 	result.subnets = cmp.Or(
 		subnetSelector{class.FloatingSubnetID, class.FloatingSubnet, class.FloatingSubnetTags},
-		subnetSelector{s.uuid(floatSubnetID, "").value, s.subnetNamePattern(floatSubnet).value, s.text(floatSubnetTags, "").value},
+		subnetSelector{s.uuid(setting.FloatSubnetID, "").Value, s.subnetNamePattern(setting.FloatSubnet).Value, s.text(setting.FloatSubnetTags, "").Value},
 		subnetSelector{conf.FloatingSubnetID, conf.FloatingSubnet, conf.FloatingSubnetTags})
-	if text := s.text(portDescription, ""); text.key != "" || s.wasAppliedAndNotInvalid(portDescription) {
-		result.portDescription = &text.value
+	if text := s.text(setting.PortDescription, ""); text.Key != "" || s.wasAppliedAndNotInvalid(setting.PortDescription) {
+		result.portDescription = &text.Value
 	}
 	return result
 }
 
 // FloatingSubnet returns the subnet ID of the VIP to which the Service's floating IP will be attached. It returns "" if
 // the Service needs no floating IP, or if the subnet is unknown.
-func (intent Intent) FloatingSubnet(f Facts) string {
+func (intent Intent) FloatingSubnet(f facts.Facts) string {
 	r := intent.newResolver(f)
 	r.resolveBalancer()
 	if !r.wantsFloatingIP() || r.isOnRequestedPublicNetwork(r.ipv4VIPSubnet()) {
@@ -62,7 +66,7 @@ func (r *resolver) wantsFloatingIP() bool {
 // requests. If the Service requests no particular network, any external network qualifies.
 func (r *resolver) isOnRequestedPublicNetwork(subnetID string) bool {
 	return r.floating.requestsSharedPublicNetwork(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n neutron.Network) bool {
-		wanted := cmp.Or(r.floating.network.value, n.ID) == n.ID
+		wanted := cmp.Or(r.floating.network.Value, n.ID) == n.ID
 		return wanted && n.External && slices.Contains(n.SubnetIDs, subnetID)
 	})
 }
@@ -77,9 +81,9 @@ func (r *resolver) ipv4VIPSubnet() string {
 	if vip.PortID == "" {
 		return cmp.Or(r.desiredVIPSubnetID(v1.IPv4Protocol), r.preferredSubnet(vip.NetworkID, v1.IPv4Protocol))
 	}
-	if p := r.facts.port(vip.PortID); p != nil {
+	if p := r.facts.Port(vip.PortID); p != nil {
 		for _, ip := range p.FixedIPs {
-			if vip.Address == ip.Address || vip.Address == "" && familyOfAddress(ip.Address) == v1.IPv4Protocol {
+			if vip.Address == ip.Address || vip.Address == "" && ips.FamilyOf(ip.Address) == v1.IPv4Protocol {
 				return ip.SubnetID
 			}
 		}
@@ -93,11 +97,11 @@ func (r *resolver) resolveFloatingIP() {
 		return
 	}
 	if !r.wantsFloatingIP() {
-		r.desired.ReservedAddress = r.floating.address.value
+		r.desired.ReservedAddress = r.floating.address.Value
 		return
 	}
 	desired := &tree.DesiredFloatingIP{
-		Address: r.floating.address.value, Unreachable: r.facts.Gateways.Refused,
+		Address: r.floating.address.Value, Unreachable: r.facts.Gateways.Refused,
 		Description: owner.WithKeepRequest(r.cluster.FloatingIPDescription(r.service), r.keepFloatingIP || r.pinnedAddress != ""),
 	}
 	r.desired.FloatingIP = desired
@@ -109,28 +113,28 @@ func (r *resolver) resolveFloatingIP() {
 		return
 	}
 	if r.isAddressInVIPNetwork(desired.Address) {
-		r.rejectFloatingIP(desired, Problem{Key: r.floating.address.key, Value: desired.Address, Message: "is in the load balancer's network, which has no floating IPs", Advice: "make the Service internal with " + internalLB + ", or use the address of a floating IP"})
+		r.rejectFloatingIP(desired, problem.Problem{Key: r.floating.address.Key, Value: desired.Address, Message: "is in the load balancer's network, which has no floating IPs", Advice: "make the Service internal with " + setting.InternalLB + ", or use the address of a floating IP"})
 	}
-	networks := r.facts.possibleFloatingNetworkIDs()
+	networks := r.facts.PossibleFloatingNetworkIDs()
 	desired.NetworkID = r.chooseFloatingNetwork(networks)
-	desired.Optional = desired.Address == "" && len(r.facts.Gateways.NetworkIDs) == 0 && r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
+	desired.Optional = desired.Address == "" && len(r.facts.Gateways.NetworkIDs) == 0 && r.facts.IsSharedPublicSubnet(r.ipv4VIPSubnet())
 	switch {
 	case desired.Optional && (desired.NetworkID == "" || slices.Contains(desired.Unreachable, desired.NetworkID)):
 		desired.Unusable, desired.NetworkID = true, ""
 	case desired.NetworkID != "":
 		r.resolveFloatingSubnets(desired)
 	case len(networks) == 0:
-		r.warn(NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
+		r.report.Warn(problem.NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
 	default:
 		desired.Unusable = true
-		r.warn(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service publishes its private address; "+
+		r.report.Warn(problem.NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service publishes its private address; "+
 			"to get one, connect the subnet to a router with an external gateway", r.ipv4VIPSubnet())
 	}
 }
 
 // isAddressInVIPNetwork reports whether an address is in the network of the load balancer's IPv4 address.
 func (r *resolver) isAddressInVIPNetwork(address string) bool {
-	vipSubnet := r.facts.subnet(r.ipv4VIPSubnet())
+	vipSubnet := r.facts.Subnet(r.ipv4VIPSubnet())
 	return vipSubnet != nil && slices.ContainsFunc(r.facts.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == vipSubnet.NetworkID && s.Contains(address) })
 }
 
@@ -138,17 +142,17 @@ func (r *resolver) isAddressInVIPNetwork(address string) bool {
 // external networks to choose from. In order of preference, the result is the configured network, the network of the
 // requested address or subnet, or the first network that a router connects to the VIP.
 func (r *resolver) chooseFloatingNetwork(networks []string) string {
-	if r.floating.network.value != "" {
-		return r.floating.network.value
+	if r.floating.network.Value != "" {
+		return r.floating.network.Value
 	}
 	for _, s := range r.facts.Subnets {
-		requested := r.floating.address.value != "" && s.Contains(r.floating.address.value) || s.ID == r.floating.subnets.id
+		requested := r.floating.address.Value != "" && s.Contains(r.floating.address.Value) || s.ID == r.floating.subnets.id
 		if requested && slices.Contains(networks, s.NetworkID) {
 			return s.NetworkID
 		}
 	}
-	reachable := r.facts.Gateways.reachableNetworks(networks)
-	if len(reachable) == 0 && r.floating.address.value != "" {
+	reachable := r.facts.Gateways.ReachableNetworks(networks)
+	if len(reachable) == 0 && r.floating.address.Value != "" {
 		reachable = networks // let Neutron report why it fails
 	}
 	return cmp.Or(reachable...)
@@ -160,32 +164,32 @@ func (r *resolver) chooseFloatingNetwork(networks []string) string {
 func (r *resolver) markIfFloatingIPUnusable(desired *tree.DesiredFloatingIP) bool {
 	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
 	configured := r.floating.network
-	inConfiguredNetwork := configured.value != "" && r.facts.networkOf(vip) == configured.value
-	isPublic := r.facts.isExternalNetwork(configured.value) || r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
+	inConfiguredNetwork := configured.Value != "" && r.facts.NetworkOf(vip) == configured.Value
+	isPublic := r.facts.IsExternalNetwork(configured.Value) || r.facts.IsSharedPublicSubnet(r.ipv4VIPSubnet())
 	if inConfiguredNetwork && len(r.facts.ExternalNetworks) > 0 && !isPublic {
-		r.warn(NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service publishes its private address; "+
-			"specify an external network, or make the Service internal", configured.describeSource(floatNetworkID), configured.value)
+		r.report.Warn(problem.NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service publishes its private address; "+
+			"specify an external network, or make the Service internal", configured.DescribeSource(setting.FloatNetworkID), configured.Value)
 	}
 	if inConfiguredNetwork || r.isOnRequestedPublicNetwork(r.ipv4VIPSubnet()) {
 		if b := r.facts.Balancer; b != nil && desired.Address != "" && desired.Address != b.Public().Address {
-			r.warn(SettingIsFixed, "%s requests address %s, but the load balancer has %s, which cannot be changed after creation", r.floating.address.key, desired.Address, b.Public().Address)
+			r.report.Warn(problem.SettingIsFixed, "%s requests address %s, but the load balancer has %s, which cannot be changed after creation", r.floating.address.Key, desired.Address, b.Public().Address)
 		}
 		desired.Unusable, desired.Address = true, ""
 		return true
 	}
-	if r.caps.Provider != tree.OVN || r.vip.port.value == "" || vip.PortID != r.vip.port.value {
+	if r.caps.Provider != tree.OVN || r.vip.port.Value == "" || vip.PortID != r.vip.port.Value {
 		return false
 	}
-	if p := r.facts.port(vip.PortID); p != nil && strings.HasPrefix(p.Name, tree.OVNPort) {
+	if p := r.facts.Port(vip.PortID); p != nil && strings.HasPrefix(p.Name, tree.OVNPort) {
 		return false
 	}
 	desired.Unusable = true
 	const why = "names a user-created port, on which the provider ovn ignores floating IPs"
 	if desired.Address != "" {
-		r.rejectFloatingIP(desired, Problem{Key: r.vip.port.key, Message: why, Advice: "remove it, or make the Service internal"})
+		r.rejectFloatingIP(desired, problem.Problem{Key: r.vip.port.Key, Message: why, Advice: "remove it, or make the Service internal"})
 	}
 	if desired.Address == "" || r.hasIngress {
-		r.warn(SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.key, why)
+		r.report.Warn(problem.SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.Key, why)
 	}
 	return true
 }
@@ -196,16 +200,16 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 	switch {
 	case choice.id != "":
 		desired.SubnetIDs = []string{choice.id}
-		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network && desired.Address == "" {
-			r.rejectSubnetSelector(desired, Problem{Key: floatSubnetID, Value: choice.id, Message: "is not a subnet of network " + network, Advice: "choose a subnet of that network, or set floating-network-id"})
+		if s := r.facts.Subnet(choice.id); s != nil && s.NetworkID != network && desired.Address == "" {
+			r.rejectSubnetSelector(desired, problem.Problem{Key: setting.FloatSubnetID, Value: choice.id, Message: "is not a subnet of network " + network, Advice: "choose a subnet of that network, or set floating-network-id"})
 		}
 	case choice != subnetSelector{} && desired.Address == "":
-		if desired.SubnetIDs = choice.matchingSubnetIDs(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(desired.SubnetIDs) == 0 {
-			r.rejectSubnetSelector(desired, Problem{Key: choice.settingName(), Message: "no IPv4 subnet of network " + network + " has " + choice.String(), Advice: "correct the subnet selection in the class, the annotations or cloud.conf"})
+		if desired.SubnetIDs = choice.matchingSubnetIDs(r.facts.SubnetsIn(network, v1.IPv4Protocol)); len(desired.SubnetIDs) == 0 {
+			r.rejectSubnetSelector(desired, problem.Problem{Key: choice.settingName(), Message: "no IPv4 subnet of network " + network + " has " + choice.String(), Advice: "correct the subnet selection in the class, the annotations or cloud.conf"})
 		}
 	}
 	for _, id := range desired.SubnetIDs {
-		if s := r.facts.subnet(id); s != nil {
+		if s := r.facts.Subnet(id); s != nil {
 			desired.CIDRs = append(desired.CIDRs, s.CIDR)
 		}
 	}
@@ -214,18 +218,18 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 // rejectSubnetSelector records why the floating subnet settings match no subnet. It normally records p. If the
 // floating-network-id annotation names a network that is not external, it reports that annotation instead, because it
 // is the real cause.
-func (r *resolver) rejectSubnetSelector(desired *tree.DesiredFloatingIP, p Problem) {
-	if configured := r.floating.network; configured.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.isExternalNetwork(desired.NetworkID) {
-		p = Problem{Key: configured.key, Value: desired.NetworkID, Message: "is not an external network", Advice: "choose one from `openstack network list --external`"}
+func (r *resolver) rejectSubnetSelector(desired *tree.DesiredFloatingIP, p problem.Problem) {
+	if configured := r.floating.network; configured.Key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.IsExternalNetwork(desired.NetworkID) {
+		p = problem.Problem{Key: configured.Key, Value: desired.NetworkID, Message: "is not an external network", Advice: "choose one from `openstack network list --external`"}
 	}
 	r.rejectFloatingIP(desired, p)
 }
 
 // rejectFloatingIP records why no floating IP can be created. This makes the Service invalid only if it has no
 // published address yet.
-func (r *resolver) rejectFloatingIP(desired *tree.DesiredFloatingIP, p Problem) {
+func (r *resolver) rejectFloatingIP(desired *tree.DesiredFloatingIP, p problem.Problem) {
 	if desired.BlockedReason = p.Error(); !r.hasIngress {
-		r.problems = append(r.problems, p)
+		r.report.Problems = append(r.report.Problems, p)
 	}
 }
 
@@ -236,11 +240,11 @@ type subnetSelector struct{ id, name, tags string }
 func (s subnetSelector) settingName() string {
 	switch {
 	case s.id != "":
-		return floatSubnetID
+		return setting.FloatSubnetID
 	case s.name != "":
-		return floatSubnet
+		return setting.FloatSubnet
 	default:
-		return floatSubnetTags
+		return setting.FloatSubnetTags
 	}
 }
 
@@ -318,7 +322,7 @@ func matchesTagSelector(choice string, tags []string) bool {
 	}
 	text, negated := strings.CutPrefix(choice, "!")
 	if all, ok := strings.CutPrefix(text, "&"); ok {
-		return sets.New(tags...).HasAll(splitCommas(all)...) != negated
+		return sets.New(tags...).HasAll(setting.SplitCommas(all)...) != negated
 	}
-	return sets.New(tags...).HasAny(splitCommas(text)...) != negated
+	return sets.New(tags...).HasAny(setting.SplitCommas(text)...) != negated
 }

@@ -11,6 +11,10 @@ import (
 	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -18,16 +22,6 @@ import (
 // address and no source ranges, the controller therefore restricts it to internal clients. The exception is a Service
 // that an older release or another controller left unrestricted: it might have clients anywhere, so it stays
 // unrestricted and gets a warning.
-
-// GlobalIPv6 reports whether the prefix has IPv6 addresses that are routable on the internet, that is, neither private
-// nor link-local.
-func GlobalIPv6(p netip.Prefix) bool {
-	return p.Addr().Is6() && !neutron.Private(p) && !p.Addr().IsLinkLocalUnicast()
-}
-
-// IPv6Internet reports whether a range stands for the whole IPv6 internet, as ::/0 and 2000::/3 do. That is assumed for
-// any global range wider than /16, which is too wide to belong to one organization.
-func IPv6Internet(p netip.Prefix) bool { return GlobalIPv6(p) && p.Bits() < 16 }
 
 // mayHaveGlobalVIP reports whether the load balancer has or might get a global IPv6 address.
 func (r *resolver) mayHaveGlobalVIP() bool {
@@ -37,14 +31,14 @@ func (r *resolver) mayHaveGlobalVIP() bool {
 	var known []netip.Prefix
 	for _, vip := range r.desired.Balancer.VIPs() {
 		known = append(known, neutron.ParseRange(vip.Address))
-		if subnet := r.facts.subnet(vip.SubnetID); subnet != nil {
+		if subnet := r.facts.Subnet(vip.SubnetID); subnet != nil {
 			known = append(known, neutron.ParseRange(subnet.CIDR))
-		} else if port := r.facts.port(vip.PortID); port != nil && vip.Address == "" {
+		} else if port := r.facts.Port(vip.PortID); port != nil && vip.Address == "" {
 			known = append(known, lists.Map(port.Addresses(), neutron.ParseRange)...)
 		}
 	}
-	known = prefixesOfFamily(known, v1.IPv6Protocol)
-	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
+	known = ips.PrefixesOfFamily(known, v1.IPv6Protocol)
+	return len(known) == 0 || slices.ContainsFunc(known, ips.GlobalIPv6)
 }
 
 // needsIPv6Restriction reports whether the Service is internal and has a global IPv6 VIP that should be limited to
@@ -78,7 +72,7 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasSourceRanges:
 		return false
 	case len(listeners) == 0: // the load balancer no longer exists
-		return last.PredatesIPv6State() && GlobalIPv6(neutron.ParseRange(r.publishedAddresses[v1.IPv6Protocol]))
+		return last.PredatesIPv6State() && ips.GlobalIPv6(neutron.ParseRange(r.publishedAddresses[v1.IPv6Protocol]))
 	case !r.wasPublished():
 		return false // the Service became internal while its load balancer was being created
 	}
@@ -100,7 +94,7 @@ func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	}
 }
 
-func isNarrowerThanIPv6Internet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
+func isNarrowerThanIPv6Internet(remote netip.Prefix) bool { return !ips.IPv6Internet(remote) }
 
 // restrictsIPv6 reports whether the controller restricts the Service's global IPv6 address to internal clients.
 func (r *resolver) restrictsIPv6() bool {
@@ -111,7 +105,7 @@ func (r *resolver) restrictsIPv6() bool {
 // recordGlobalIPv6Access records who is allowed to connect to the load balancer's global IPv6 address, if it has one.
 // applied is the next value of the load-balancer-settings annotation.
 func (r *resolver) recordGlobalIPv6Access(applied *stored.Settings) {
-	global := func(vip tree.VIP) bool { return GlobalIPv6(neutron.ParseRange(vip.Address)) }
+	global := func(vip tree.VIP) bool { return ips.GlobalIPv6(neutron.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
 		return
 	}
@@ -135,21 +129,21 @@ func (r *resolver) recordGlobalIPv6Access(applied *stored.Settings) {
 func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
 	wasRestricted := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.legacyRestriction) > 0
 	internal := r.internalClientsWithVIPAndNodes(v1.IPv6Protocol, wasRestricted)
-	internal = lists.Filter(internal, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
-	internal = append(internal, prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
+	internal = lists.Filter(internal, func(p netip.Prefix) bool { return ips.GlobalIPv6(p) && !ips.IPv6Internet(p) })
+	internal = append(internal, ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
 	allowed := ranges.prefixesForFamilies(v1.IPv4Protocol)
 	for _, requested := range ranges.prefixesForFamilies(v1.IPv6Protocol) {
-		if IPv6Internet(requested) {
+		if ips.IPv6Internet(requested) {
 			allowed = append(allowed, access.Union(internal...).Intersect(access.Union(requested))...)
 		} else {
 			allowed = append(allowed, requested)
 		}
 	}
-	if len(prefixesOfFamily(allowed, v1.IPv6Protocol)) == 0 {
+	if len(ips.PrefixesOfFamily(allowed, v1.IPv6Protocol)) == 0 {
 		allowed = append(allowed, netip.MustParsePrefix("::1/128")) // no range at all would allow every client
 	}
-	ranges.value = sortPrefixes(allowed)
+	ranges.Value = ips.SortPrefixes(allowed)
 	return ranges
 }
 
@@ -162,7 +156,7 @@ func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
 	for _, g := range r.facts.Groups {
 		cidrs = append(cidrs, lists.Map(g.Rules, func(rule neutron.GroupRule) string { return rule.RemotePrefix })...)
 	}
-	return cidrsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
+	return ips.CIDRsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
 }
 
 // findGlobalIPv6Leak checks whether internet clients can reach the global IPv6 address of an internal Service despite
@@ -182,7 +176,7 @@ func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	case r.hasVIPSecurityGroups():
 		return r.findLeakInVIPSecurityGroups(v1.IPv6Protocol, r.ports, isNarrowerThanIPv6Internet)
 	case !r.listenersCanRestrictClients():
-		return accessLeak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
+		return accessLeak{cause: problem.DescribeOctavia(r.caps) + " cannot restrict clients", certain: true}
 	case r.keepsPublicIPv6Access():
 		return accessLeak{cause: "its listeners allow all clients", certain: true}
 	default:
@@ -220,7 +214,7 @@ func (r *resolver) wasReachableOverIPv6() bool {
 
 // withoutIPv6IfExposed drops IPv6 from a dual-stack Service that is internal or has source ranges, if a new load balancer
 // would open it to the IPv6 internet.
-func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
+func (intent Intent) withoutIPv6IfExposed(f facts.Facts) Intent {
 	// A public Service keeps an IPv6 address that it has published. A host name in the status may stand for one.
 	mayHaveHadIPv6 := intent.publishedAddresses[v1.IPv6Protocol] != "" ||
 		intent.publishedIngress.Hostname != "" && !intent.lastApplied.RulesOutGlobalIPv6()
@@ -239,7 +233,7 @@ func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
 	}
 	if found.certain && !r.wasReachableOverIPv6() && !r.config.AllowUnenforcedRanges {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
-		intent.notices = slices.Clone(intent.notices)
+		intent.report.Notices = slices.Clone(intent.report.Notices)
 		intent.warnAboutMissingIPFamily(v1.IPv6Protocol, "there is no IPv6 address: a global address would be reachable by clients that the Service does not allow, because %s", found.cause)
 	}
 	return intent
@@ -251,15 +245,15 @@ func (r *resolver) restrictIPv6Access() {
 	switch found := r.findGlobalIPv6Leak(); {
 	case found.cause == "":
 	case !found.certain:
-		r.addAdvice(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
+		r.report.Advise(problem.OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
 	default:
-		advice := "block this access, or choose a subnet of private addresses with " + subnetID
+		advice := "block this access, or choose a subnet of private addresses with " + setting.SubnetID
 		if r.keepsPublicIPv6Access() {
 			advice = "list the clients in " + sourceRangesField + ", or ::/0 for all"
 		}
 		r.addMissingProtection(missingProtection{
-			problem: Problem{Key: internalLB, Message: "cannot be enforced at a global IPv6 address: " + found.cause, Advice: advice},
-			warning: Notice{Reason: OpenAtGlobalAddress, Advice: r.keepsPublicIPv6Access(), Message: fmt.Sprintf(
+			problem: problem.Problem{Key: setting.InternalLB, Message: "cannot be enforced at a global IPv6 address: " + found.cause, Advice: advice},
+			warning: problem.Notice{Reason: problem.OpenAtGlobalAddress, Advice: r.keepsPublicIPv6Access(), Message: fmt.Sprintf(
 				"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)},
 			widens: forAllPorts(!r.wasReachableOverIPv6()), unenforced: true,
 		})

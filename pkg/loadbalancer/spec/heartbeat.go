@@ -10,6 +10,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/subset"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -122,21 +124,21 @@ func largestPoolSize(sizes []int, room int) int {
 func (builder *listenerBuilder) reportTooManyMembers(listeners []*tree.Listener, budget heartbeatBudget) {
 	addsPort := slices.ContainsFunc(listeners, func(l *tree.Listener) bool { return builder.existingByKey[l.Key()] == nil })
 	if addsPort && budget.safeRoom < len(listeners) && (!builder.facts.Shared || builder.hasTooManyListeners(len(listeners))) {
-		builder.reject("spec.ports", "", fmt.Sprintf("the Service is too large: an amphora cannot report the status of %d ports", len(listeners)),
+		builder.report.Reject("spec.ports", "", fmt.Sprintf("the Service is too large: an amphora cannot report the status of %d ports", len(listeners)),
 			"split it into several Services with their own load balancers, or use the provider ovn")
 		return
 	}
-	effect := "the others are left out; choose fewer nodes with " + Prefix + maxMemberNodes
+	effect := "the others are left out; choose fewer nodes with " + setting.Prefix + setting.MaxMemberNodes
 	switch {
 	case builder.hasPodMembers():
 		effect = "the other pods get no traffic; set spec.allocateLoadBalancerNodePorts to true"
 	case builder.hasLocalPolicy() && builder.facts.LocalEndpoints.Err != nil:
-		builder.warn(TooManyMembers, "not all nodes fit into the load balancer, and those with a pod of the Service are unknown: %v", builder.facts.LocalEndpoints.Err)
+		builder.report.Warn(problem.TooManyMembers, "not all nodes fit into the load balancer, and those with a pod of the Service are unknown: %v", builder.facts.LocalEndpoints.Err)
 		return
 	case builder.hasLocalPolicy():
-		effect = "the nodes with a pod of the Service come first; choose fewer nodes with " + Prefix + nodeSelector
+		effect = "the nodes with a pod of the Service come first; choose fewer nodes with " + setting.Prefix + setting.NodeSelector
 	}
-	builder.addAdvice(TooManyMembers, "an amphora can report only about %d members for this Service, summed over its ports, so %s, or split the Service",
+	builder.report.Advise(problem.TooManyMembers, "an amphora can report only about %d members for this Service, summed over its ports, so %s, or split the Service",
 		max(budget.safeRoom, 0), effect)
 }
 

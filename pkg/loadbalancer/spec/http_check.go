@@ -7,6 +7,8 @@ import (
 
 	"k8s.io/utils/ptr"
 
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -35,7 +37,7 @@ func parseHealthCheckPath(text string) (path, advice string) {
 }
 
 func parseHealthCheckCodes(text string) (codes, advice string) {
-	codes = strings.Join(splitCommas(text), ",")
+	codes = strings.Join(setting.SplitCommas(text), ",")
 	if first, last, isRange := strings.Cut(codes, "-"); text != "" && !monitorCodesPattern.MatchString(codes) || isRange && first > last {
 		return "", "use one status code, a list such as 200,204, or a range such as 200-299"
 	}
@@ -45,27 +47,27 @@ func parseHealthCheckCodes(text string) (codes, advice string) {
 // readHTTPCheck reads the annotations for the port's HTTP health check. Service-wide annotations apply only to TCP
 // ports. chooseProtocols must have run.
 func (p *portIntent) readHTTPCheck(s annotationScope) {
-	path, codes := parseAnnotation(s, monitorPath, "", parseHealthCheckPath), parseAnnotation(s, monitorCodes, "", parseHealthCheckCodes)
-	method, protocol := s.enum(monitorMethod, ""), s.enum(monitorProtocol, "")
+	path, codes := parseAnnotation(s, setting.MonitorPath, "", parseHealthCheckPath), parseAnnotation(s, setting.MonitorCodes, "", parseHealthCheckCodes)
+	method, protocol := s.enum(setting.MonitorMethod, ""), s.enum(setting.MonitorProtocol, "")
 	key := ""
-	for _, requested := range []setting[string]{protocol, method, codes, path} {
-		if requested.value != "" && requested.perPort && !isTCP(p.port) {
-			s.rejectConflictingValue(requested.key, requested.value, "is only for TCP ports", "remove it, or set it for another port")
+	for _, requested := range []setting.Value[string]{protocol, method, codes, path} {
+		if requested.Value != "" && requested.PerPort && !isTCP(p.port) {
+			s.rejectConflictingValue(requested.Key, requested.Value, "is only for TCP ports", "remove it, or set it for another port")
 		}
-		if requested.value != "" {
-			key = requested.key
+		if requested.Value != "" {
+			key = requested.Key
 		}
 	}
-	if key == "" || !isTCP(p.port) || path.perPort && path.value == "" {
+	if key == "" || !isTCP(p.port) || path.PerPort && path.Value == "" {
 		return
 	}
-	if p.monitor.enabled.key == "" {
-		p.monitor.enabled.value = true
+	if p.monitor.enabled.Key == "" {
+		p.monitor.enabled.Value = true
 	}
-	if protocol.value != "tcp" {
+	if protocol.Value != "tcp" {
 		p.monitor.http = &httpCheck{
-			key: key, protocol: strings.ToUpper(cmp.Or(protocol.value, p.assumedMemberScheme())),
-			method: cmp.Or(method.value, "GET"), path: cmp.Or(path.value, "/"), codes: cmp.Or(codes.value, "200"),
+			key: key, protocol: strings.ToUpper(cmp.Or(protocol.Value, p.assumedMemberScheme())),
+			method: cmp.Or(method.Value, "GET"), path: cmp.Or(path.Value, "/"), codes: cmp.Or(codes.Value, "200"),
 		}
 	}
 }
@@ -85,9 +87,9 @@ func (r *resolver) warnIfHTTPCheckUnsupported(p *portIntent, monitor *tree.Monit
 	switch check := p.monitor.http; {
 	case check == nil || monitor == nil:
 	case !r.caps.Has(tree.Layer7):
-		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
+		r.report.Advise(problem.SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
 	case p.healthCheckNodePort != 0:
-		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
+		r.report.Advise(problem.SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
 			"set the path in the pods' readinessProbe", check.key, p.key)
 	}
 }

@@ -10,13 +10,16 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // immutableSetting is a setting that applies only when the load balancer, or its floating IP, is created.
 type immutableSetting struct {
 	name      string
-	requested setting[string]
+	requested setting.Value[string]
 	actual    string
 }
 
@@ -24,20 +27,20 @@ type immutableSetting struct {
 // the provider. actual.Balancer must not be nil.
 func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	b, subnet, network := actual.Balancer, intent.vip.subnet, intent.vip.network
-	if subnet.key == "" && intent.vip.port.value != "" {
-		subnet.value = "" // the VIP port determines the subnet
+	if subnet.Key == "" && intent.vip.port.Value != "" {
+		subnet.Value = "" // the VIP port determines the subnet
 	}
-	if network.key == "" && (intent.vip.port.value != "" || intent.vip.subnet.value != "") {
-		network.value = ""
+	if network.Key == "" && (intent.vip.port.Value != "" || intent.vip.subnet.Value != "") {
+		network.Value = ""
 	}
-	all := []immutableSetting{{flavorID, intent.creation.flavor, b.FlavorID}, {zone, intent.creation.zone, b.AvailabilityZone}}
-	vipSettings := []immutableSetting{{subnetID, subnet, b.VIP.SubnetID}, {networkID, network, b.VIP.NetworkID}, {portID, intent.vip.port, b.VIP.PortID}}
+	all := []immutableSetting{{setting.FlavorID, intent.creation.flavor, b.FlavorID}, {setting.Zone, intent.creation.zone, b.AvailabilityZone}}
+	vipSettings := []immutableSetting{{setting.SubnetID, subnet, b.VIP.SubnetID}, {setting.NetworkID, network, b.VIP.NetworkID}, {setting.PortID, intent.vip.port, b.VIP.PortID}}
 	all = append(all, lists.Filter(vipSettings, func(p immutableSetting) bool { return p.actual != "" })...)
 	if len(b.AdditionalVIPs) > 0 {
-		all = append(all, immutableSetting{additionalSubnetID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
+		all = append(all, immutableSetting{setting.AdditionalSubnetID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
 	}
 	if ip := lists.First(actual.FloatingIPs, actual.Balancer.Behind); ip != nil {
-		all = append(all, immutableSetting{floatNetworkID, intent.floating.network, ip.NetworkID})
+		all = append(all, immutableSetting{setting.FloatNetworkID, intent.floating.network, ip.NetworkID})
 	}
 	return all
 }
@@ -45,8 +48,8 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 // storedEntry returns the field of s that records this setting. It returns nil for the provider, which is not recorded.
 func (p immutableSetting) storedEntry(s *stored.Settings) *stored.Entry[string] {
 	return map[string]*stored.Entry[string]{
-		flavorID: &s.FlavorID, zone: &s.AvailabilityZone, subnetID: &s.SubnetID, networkID: &s.NetworkID, portID: &s.PortID,
-		additionalSubnetID: &s.AdditionalSubnetID, floatNetworkID: &s.FloatingNetworkID,
+		setting.FlavorID: &s.FlavorID, setting.Zone: &s.AvailabilityZone, setting.SubnetID: &s.SubnetID, setting.NetworkID: &s.NetworkID, setting.PortID: &s.PortID,
+		setting.AdditionalSubnetID: &s.AdditionalSubnetID, setting.FloatNetworkID: &s.FloatingNetworkID,
 	}[p.name]
 }
 
@@ -59,33 +62,25 @@ func (intent *Intent) wasActualValueRequested(p immutableSetting) bool {
 
 const adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
 
-// describeSource returns the annotation or cloud.conf key that the setting comes from, for use in messages.
-func (s setting[T]) describeSource(name string) string {
-	if s.key != "" {
-		return "annotation " + s.key
-	}
-	return name + " in cloud.conf"
-}
-
 // warnIfImmutableSettingChanged warns if the setting was changed or removed after the load balancer was created. If the
 // new value comes from cloud.conf, the warning is only informational, because cloud.conf sets defaults for new load
 // balancers and requests no change to existing ones.
 func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
-	sameProvider := p.name == provider && p.requested.key == "" && tree.IsAmphora(p.requested.value) && tree.IsAmphora(p.actual)
-	unknownProvider := p.name == provider && p.actual == ""
-	if p.requested.value == p.actual || sameProvider || unknownProvider || r.annotations.invalid.has(p.name) {
+	sameProvider := p.name == setting.Provider && p.requested.Key == "" && tree.IsAmphora(p.requested.Value) && tree.IsAmphora(p.actual)
+	unknownProvider := p.name == setting.Provider && p.actual == ""
+	if p.requested.Value == p.actual || sameProvider || unknownProvider || r.annotations.invalid.has(p.name) {
 		return
 	}
-	unsupported := p.name == flavorID && !r.caps.Has(tree.Flavors) || p.name == zone && !r.caps.Has(tree.AvailabilityZones)
+	unsupported := p.name == setting.FlavorID && !r.caps.Has(tree.Flavors) || p.name == setting.Zone && !r.caps.Has(tree.AvailabilityZones)
 	switch {
 	case unsupported: // a new load balancer would ignore it too
-		r.warnUnsupported(p.name, p.requested.key)
+		r.report.WarnUnsupported(r.caps, p.name, p.requested.Key)
 	case r.canApplyByReplacingBalancer(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // no warning: the load balancer is about to be replaced
-	case p.requested.value != "":
-		r.addWarning(p.requested.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
-			p.requested.describeSource(p.name), text.Short(p.requested.value), cmp.Or(p.actual, "none"), r.adviceForImmutableSetting(p.name))
+	case p.requested.Value != "":
+		r.report.Notify(p.requested.Key != "", problem.SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
+			p.requested.DescribeSource(p.name), text.Short(p.requested.Value), cmp.Or(p.actual, "none"), r.adviceForImmutableSetting(p.name))
 	case r.wasActualValueRequested(p) && !r.matchesAutomaticChoice(p):
-		r.addAdvice(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.adviceForImmutableSetting(p.name))
+		r.report.Advise(problem.SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.adviceForImmutableSetting(p.name))
 	}
 }
 
@@ -97,11 +92,11 @@ func (r *resolver) matchesAutomaticChoice(p immutableSetting) bool {
 	fresh.resolveNewVIPs()
 	b := &fresh.desired.Balancer
 	switch p.name {
-	case subnetID:
+	case setting.SubnetID:
 		return p.actual == cmp.Or(b.VIP.SubnetID, r.preferredSubnet(b.VIP.NetworkID, r.families[0]))
-	case networkID:
-		return p.actual == r.facts.networkOf(b.VIP)
-	case additionalSubnetID:
+	case setting.NetworkID:
+		return p.actual == r.facts.NetworkOf(b.VIP)
+	case setting.AdditionalSubnetID:
 		return slices.ContainsFunc(b.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == p.actual })
 	}
 	return false
@@ -111,9 +106,9 @@ func (r *resolver) matchesAutomaticChoice(p immutableSetting) bool {
 // published addresses. It does not check whether a replacement is possible; the controller does that when the user
 // requests one.
 func (r *resolver) canApplyByReplacingBalancer(name string) bool {
-	ofNetwork := name == subnetID || name == networkID
+	ofNetwork := name == setting.SubnetID || name == setting.NetworkID
 	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.publishedAddresses)), r.facts.Balancer.HasVIP)
-	return slices.Contains([]string{flavorID, zone, provider}, name) || ofNetwork && !publishesVIP
+	return slices.Contains([]string{setting.FlavorID, setting.Zone, setting.Provider}, name) || ofNetwork && !publishesVIP
 }
 
 func (r *resolver) adviceForImmutableSetting(name string) string {
@@ -130,7 +125,7 @@ func (r *resolver) adviceForImmutableSetting(name string) string {
 
 // AddressNotices returns warnings for floating IP settings that have no effect because the existing floating IP is
 // kept. It also warns if the Service is still public because the annotation that should make it internal is invalid.
-func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []neutron.Subnet) []Notice {
+func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []neutron.Subnet) []problem.Notice {
 	if public := intent.buildStillPublicWarning(actual); public != nil || len(intent.annotations.invalid.problemsFor(addressSettings)) > 0 {
 		return public
 	}
@@ -143,22 +138,22 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 		return nil
 	}
 	mayContain := func(id string) bool { // nothing is known about a subnet that is not visible
-		s := Facts{Subnets: subnets}.subnet(id)
+		s := facts.Facts{Subnets: subnets}.Subnet(id)
 		return s == nil || s.Contains(ip.Address)
 	}
-	annotated := slices.ContainsFunc([]string{floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}, func(name string) bool {
-		return intent.annotations.lookUpRawAnnotation(name).value != ""
+	annotated := slices.ContainsFunc([]string{setting.FloatNetworkID, setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}, func(name string) bool {
+		return intent.annotations.lookUpRawAnnotation(name).Value != ""
 	})
-	newNotice := func(format string, args ...any) []Notice {
-		return []Notice{{Reason: SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !annotated}}
+	newNotice := func(format string, args ...any) []problem.Notice {
+		return []problem.Notice{{Reason: problem.SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !annotated}}
 	}
 	network := intent.floating.network
-	removed := network.value == "" && intent.lastApplied.FloatingNetworkID.Is(ip.NetworkID)
+	removed := network.Value == "" && intent.lastApplied.FloatingNetworkID.Is(ip.NetworkID)
 	switch {
-	case ip.NetworkID != "" && network.value != "" && network.value != ip.NetworkID:
-		return newNotice("%s requests %s, but floating IP %s is in network %s", network.describeSource(floatNetworkID), network.value, ip.Address, ip.NetworkID)
+	case ip.NetworkID != "" && network.Value != "" && network.Value != ip.NetworkID:
+		return newNotice("%s requests %s, but floating IP %s is in network %s", network.DescribeSource(setting.FloatNetworkID), network.Value, ip.Address, ip.NetworkID)
 	case ip.NetworkID != "" && removed && floating.NetworkID != ip.NetworkID:
-		return newNotice("%s was removed, but floating IP %s is still in network %s", floatNetworkID, ip.Address, ip.NetworkID)
+		return newNotice("%s was removed, but floating IP %s is still in network %s", setting.FloatNetworkID, ip.Address, ip.NetworkID)
 	case floating.BlockedReason != "":
 		return newNotice("%s", floating.BlockedReason)
 	case len(floating.SubnetIDs) > 0 && !slices.ContainsFunc(floating.SubnetIDs, mayContain):

@@ -17,6 +17,9 @@ import (
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -132,7 +135,8 @@ type Intent struct {
 	// missingProtections lists the protections that cannot be provided. See admitPorts.
 	missingProtections []missingProtection
 
-	notices []Notice
+	// report has the notices of Read. Its problems are those of Resolve.
+	report problem.Report
 }
 
 // reservedTagPrefix is the prefix of the tags that the controller itself writes. A user's tag with this prefix is kept
@@ -141,9 +145,9 @@ const reservedTagPrefix = "underlay_"
 
 // creationIntent holds a load balancer's tags, and the settings that are fixed when it is created.
 type creationIntent struct {
-	provider, flavor, zone setting[string]
+	provider, flavor, zone setting.Value[string]
 	tags                   []string // sorted
-	vipGroups              setting[[]string]
+	vipGroups              setting.Value[[]string]
 	// reservedTags are the tags in the tags annotation that begin with reservedTagPrefix.
 	reservedTags []string
 }
@@ -159,15 +163,15 @@ func Read(in Input) (Intent, error) {
 		r := &reader{rawValues: in.Service.Annotations, lastApplied: in.lastApplied(), invalid: invalid, hasIngress: len(in.Service.Status.LoadBalancer.Ingress) > 0}
 		r.exemptions = exempt
 		intent := r.parseIntent(in)
-		deferrable := lists.Filter(r.problems, func(p Problem) bool { return !invalid.has(p.Key) && r.canSkipInvalidValue(in, p.Key) })
+		deferrable := lists.Filter(r.Problems, func(p problem.Problem) bool { return !invalid.has(p.Key) && r.canSkipInvalidValue(in, p.Key) })
 		if len(deferrable) == 0 {
 			intent.whitespaceIgnoredKeys = whitespaceIgnoredKeys
 			intent.loadManualSettings()
 			intent.keepValuesOfInvalidAnnotations(invalid)
-			if !r.hasIngress && len(r.problems) > 0 { // a rejected new Service gets no warnings, so report everything in the error
-				r.problems = slices.AppendSeq(r.problems, maps.Values(invalid))
+			if !r.hasIngress && len(r.Problems) > 0 { // a rejected new Service gets no warnings, so report everything in the error
+				r.Problems = slices.AppendSeq(r.Problems, maps.Values(invalid))
 			}
-			return intent, r.join()
+			return intent, r.Join()
 		}
 		for _, p := range deferrable {
 			invalid[p.Key] = cmp.Or(invalid[p.Key], p)
@@ -183,22 +187,22 @@ func (r *reader) parseIntent(in Input) Intent {
 	s, unknown := r.serviceScope(), findUnknownAnnotations(in.Service)
 	intent := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
-		keepFloatingIP: s.boolean(keepFloatingIP, in.Config.KeepFloatingIP).value || mayAskToKeepFloatingIP(in.Service, unknown),
+		keepFloatingIP: s.boolean(setting.KeepFloatingIP, in.Config.KeepFloatingIP).Value || mayAskToKeepFloatingIP(in.Service, unknown),
 		pinnedAddress:  PinnedAddress(in.Service),
 		hasIngress:     r.hasIngress, annotations: s,
-		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
+		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(setting.PublishedHostname).Value, ipMode: s.enum(setting.IpMode, "").Value,
 	}
 	if intent.hasIngress {
 		intent.publishedIngress = in.Service.Status.LoadBalancer.Ingress[0]
 	}
-	intent.lastAddress = cmp.Or(append(ShownAddresses(in.Service), canonicalIP(in.Service.Annotations[LoadBalancerAddress]))...)
+	intent.lastAddress = cmp.Or(append(ShownAddresses(in.Service), ips.Canonical(in.Service.Annotations[setting.LoadBalancerAddress]))...)
 	intent.mayBeMeantInternal = in.mayBeMeantInternal(unknown)
 	intent.staysInternal = intent.mayBeMeantInternal && in.wasInternal()
 	intent.internal = in.requestsInternal() || intent.staysInternal
-	if internal := s.boolean(internalLB, in.Config.InternalLB); in.Config.InternalLB && !internal.value {
-		intent.addAdvice(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
+	if internal := s.boolean(setting.InternalLB, in.Config.InternalLB); in.Config.InternalLB && !internal.Value {
+		intent.report.Advise(problem.SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.Key)
 	}
-	s.uuid(balancerID, "")
+	s.uuid(setting.BalancerID, "")
 	class := r.readClass(in)
 	intent.class = class
 	intent.creation = s.readCreationIntent(in.Config, class, intent.hasIngress)
@@ -207,8 +211,8 @@ func (r *reader) parseIntent(in Input) Intent {
 	intent.floating = s.readFloatingIntent(in.Config, class)
 	r.readRequestedAddresses(in.Service, &intent)
 	intent.ranges = s.readSourceRanges(in.Service)
-	intent.hasSourceRanges = len(intent.ranges.value) > 0
-	intent.ipv6InternetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.value, IPv6Internet), netip.Prefix.String), ",")
+	intent.hasSourceRanges = len(intent.ranges.Value) > 0
+	intent.ipv6InternetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.Value, ips.IPv6Internet), netip.Prefix.String), ",")
 	intent.prefersDualStack = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
 	intent.unroutedPods = findUnroutedPods(in)
 	in.Endpoints = intent.allowedEndpoints(in)
@@ -228,7 +232,7 @@ func (r *reader) parseIntent(in Input) Intent {
 
 // requestsInternal reports whether the internal annotation or internal-lb in cloud.conf makes the Service internal.
 func (in Input) requestsInternal() bool {
-	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !isIgnoredForWhitespace(in, internalLB)
+	annotated := strings.TrimSpace(in.Service.Annotations[setting.InternalLB]) == "true" && !isIgnoredForWhitespace(in, setting.InternalLB)
 	return annotated || in.Config.InternalLB
 }
 
@@ -251,8 +255,8 @@ func serviceFamilies(service *v1.Service) []v1.IPFamily {
 func publishedAddresses(service *v1.Service) map[v1.IPFamily]string {
 	all := map[v1.IPFamily]string{}
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
-		address := cmp.Or(canonicalIP(ingress.IP), canonicalIP(service.Annotations[LoadBalancerAddress]))
-		if family := familyOfAddress(address); family != "" && all[family] == "" {
+		address := cmp.Or(ips.Canonical(ingress.IP), ips.Canonical(service.Annotations[setting.LoadBalancerAddress]))
+		if family := ips.FamilyOf(address); family != "" && all[family] == "" {
 			all[family] = address
 		}
 	}
@@ -261,46 +265,46 @@ func publishedAddresses(service *v1.Service) map[v1.IPFamily]string {
 
 // readClass returns the load balancer class that the Service specifies, or an empty class. It never returns nil.
 func (r *reader) readClass(in Input) *config.LoadBalancerClass {
-	name := r.serviceScope().text(class, "")
-	if name.value == "" {
+	name := r.serviceScope().text(setting.Class, "")
+	if name.Value == "" {
 		return &config.LoadBalancerClass{}
 	}
-	if found := in.Classes[name.value]; found != nil {
+	if found := in.Classes[name.Value]; found != nil {
 		return found
 	}
-	advice := fmt.Sprintf("cloud.conf has no class; add [LoadBalancerClass %q] to it", text.Short(name.value))
+	advice := fmt.Sprintf("cloud.conf has no class; add [LoadBalancerClass %q] to it", text.Short(name.Value))
 	if known := slices.Sorted(maps.Keys(in.Classes)); len(known) > 0 {
 		advice = "use " + config.Alternatives(known) + ", or add it to cloud.conf"
 	}
-	r.reject(name.key, name.value, "is not a class in cloud.conf", advice)
+	r.Reject(name.Key, name.Value, "is not a class in cloud.conf", advice)
 	return &config.LoadBalancerClass{}
 }
 
 func (s annotationScope) readCreationIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, hasIngress bool) creationIntent {
 	result := creationIntent{
-		provider:  s.text(provider, ""),
-		flavor:    s.uuid(flavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
-		zone:      s.text(zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
-		tags:      splitCommas(cmp.Or(class.Tags, conf.Tags)),
-		vipGroups: s.uuids(vipGroups),
+		provider:  s.text(setting.Provider, ""),
+		flavor:    s.uuid(setting.FlavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
+		zone:      s.text(setting.Zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
+		tags:      setting.SplitCommas(cmp.Or(class.Tags, conf.Tags)),
+		vipGroups: s.uuids(setting.VipGroups),
 	}
-	result.provider.value = cmp.Or(result.provider.value, class.LBProvider, conf.LBProvider)
-	if f := s.text(flavorID, ""); f.key != "" && f.value == "" {
-		result.flavor.value = "" // an empty annotation overrides the flavor in cloud.conf
+	result.provider.Value = cmp.Or(result.provider.Value, class.LBProvider, conf.LBProvider)
+	if f := s.text(setting.FlavorID, ""); f.Key != "" && f.Value == "" {
+		result.flavor.Value = "" // an empty annotation overrides the flavor in cloud.conf
 	}
-	if result.vipGroups.key == "" && s.wasAppliedAndNotInvalid(vipGroups) {
-		result.vipGroups = setting[[]string]{value: []string{}, key: Prefix + vipGroups}
+	if result.vipGroups.Key == "" && s.wasAppliedAndNotInvalid(setting.VipGroups) {
+		result.vipGroups = setting.Value[[]string]{Value: []string{}, Key: setting.Prefix + setting.VipGroups}
 	}
-	if annotated := s.list(tags); annotated.key != "" {
-		result.tags = annotated.value
-		result.reservedTags = lists.Filter(annotated.value, func(tag string) bool { return strings.HasPrefix(tag, reservedTagPrefix) })
+	if annotated := s.list(setting.Tags); annotated.Key != "" {
+		result.tags = annotated.Value
+		result.reservedTags = lists.Filter(annotated.Value, func(tag string) bool { return strings.HasPrefix(tag, reservedTagPrefix) })
 	}
 	for _, tag := range result.tags {
 		if isOwnershipTag(tag) || !hasIngress && slices.Contains(result.reservedTags, tag) {
-			s.rejectConflictingValue(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
+			s.rejectConflictingValue(setting.Prefix+setting.Tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
 		}
 		if len(tag) > owner.MaxName {
-			s.reject(Prefix+tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))
+			s.Reject(setting.Prefix+setting.Tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))
 		}
 	}
 	result.tags = lists.Unique(result.tags)
@@ -312,25 +316,9 @@ func isOwnershipTag(tag string) bool {
 	return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
 }
 
-// warn queues a Warning event for a problem that affects clients or a feature that the Service requires.
-func (intent *Intent) warn(reason, format string, args ...any) {
-	intent.addWarning(true, reason, format, args...)
-}
-
-// addAdvice queues a Warning event that is only informational: the Service still works as requested.
-func (intent *Intent) addAdvice(reason, format string, args ...any) {
-	intent.addWarning(false, reason, format, args...)
-}
-
-// addWarning queues a Warning event. affectsService is true if the Service does not work as requested, and false if the
-// event is only informational.
-func (intent *Intent) addWarning(affectsService bool, reason, format string, args ...any) {
-	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
-}
-
 // warnAboutMissingIPFamily warns that the load balancer lacks an address of the given IP family. The warning is only
 // informational if ipFamilyPolicy is PreferDualStack and the Service requests no particular address of that family.
 func (intent *Intent) warnAboutMissingIPFamily(missing v1.IPFamily, format string, args ...any) {
-	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
-	intent.addWarning(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)
+	requestsAddress := intent.vip.addresses[missing].Value != "" || missing == v1.IPv4Protocol && intent.floating.address.Value != ""
+	intent.report.Notify(!intent.prefersDualStack || requestsAddress, problem.SingleStack, format, args...)
 }

@@ -13,6 +13,9 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -34,7 +37,7 @@ func (i ipv4Restriction) appliesTo(p *portIntent) bool { return len(i.clients) >
 // applyTo returns the ranges of a port, given those of the Service.
 func (i ipv4Restriction) applyTo(p *portIntent, ranges rangesIntent) rangesIntent {
 	if i.appliesTo(p) {
-		ranges.value = slices.Concat(i.clients, ranges.prefixesForFamilies(v1.IPv6Protocol))
+		ranges.Value = slices.Concat(i.clients, ranges.prefixesForFamilies(v1.IPv6Protocol))
 	}
 	return ranges
 }
@@ -65,10 +68,10 @@ func (r *resolver) requestsInternalIPv4() bool {
 // isInternalOnlyByConfig reports whether internal-lb in cloud.conf makes the Service internal, and its annotations neither
 // repeat that nor move it from the default subnet.
 func (r *resolver) isInternalOnlyByConfig() bool {
-	if !r.config.InternalLB || r.annotations.boolean(internalLB, false).value {
+	if !r.config.InternalLB || r.annotations.boolean(setting.InternalLB, false).Value {
 		return false
 	}
-	subnet := r.facts.subnet(r.ipv4VIPSubnet())
+	subnet := r.facts.Subnet(r.ipv4VIPSubnet())
 	return r.vip.placementAnnotationKey() == "" || subnet != nil && r.isDefaultVIPSubnet(subnet.NetworkID, subnet.ID)
 }
 
@@ -87,14 +90,14 @@ func (r *resolver) hadIPv4Restriction() bool {
 
 // listsPrivateIPv4Ranges reports whether the clients look like the controller's restriction to internal IPv4 clients.
 func listsPrivateIPv4Ranges(clients access.Clients) bool {
-	return !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol), func(p netip.Prefix) bool { return !slices.Contains(clients, p) })
+	return !slices.ContainsFunc(ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol), func(p netip.Prefix) bool { return !slices.Contains(clients, p) })
 }
 
 // publicIPv4Network returns the ID of the public network in which the IPv4 VIP is or could be allocated, or "".
 func (r *resolver) publicIPv4Network() string {
 	for _, vip := range r.desired.Balancer.VIPs() {
-		subnet := r.facts.subnet(vip.SubnetID)
-		if familyOfAddress(vip.Address) == v1.IPv6Protocol || subnet != nil && subnet.IPv6 {
+		subnet := r.facts.Subnet(vip.SubnetID)
+		if ips.FamilyOf(vip.Address) == v1.IPv6Protocol || subnet != nil && subnet.IPv6 {
 			continue
 		}
 		if network := r.publicNetworkOf(vip); network != "" {
@@ -157,7 +160,7 @@ func (r *resolver) wasExternal() bool {
 
 // hasPublishedPublicVIP reports whether the address in the Service's status can be the VIP of its new load balancer.
 func (r *resolver) hasPublishedPublicVIP() bool {
-	subnet, published := r.facts.subnet(r.ipv4VIPSubnet()), r.publishedAddresses[v1.IPv4Protocol]
+	subnet, published := r.facts.Subnet(r.ipv4VIPSubnet()), r.publishedAddresses[v1.IPv4Protocol]
 	return subnet == nil || published == "" || r.isAddressInVIPNetwork(published)
 }
 
@@ -198,14 +201,14 @@ func (r *resolver) restrictIPv4Access() {
 
 // internalIPv4Clients returns the private ranges, and the public ranges of the project's subnets and the pods.
 func (r *resolver) internalIPv4Clients() []netip.Prefix {
-	clients := prefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol)
+	clients := ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol)
 	wasRestricted := restrictsIPv4(&r.lastApplied)
-	for _, p := range sortPrefixes(r.internalClientsWithVIPAndNodes(v1.IPv4Protocol, wasRestricted)) {
+	for _, p := range ips.SortPrefixes(r.internalClientsWithVIPAndNodes(v1.IPv4Protocol, wasRestricted)) {
 		if p.Bits() > 0 && !neutron.Covered(p, clients) {
 			clients = append(clients, p)
 		}
 	}
-	return sortPrefixes(clients)
+	return ips.SortPrefixes(clients)
 }
 
 // checkPublicIPv4VIP reports the ports that all clients can reach at a public VIP. It only warns unless the VIP is known
@@ -219,21 +222,21 @@ func (r *resolver) checkPublicIPv4VIP() {
 	if leak.cause == "" && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
 		return
 	}
-	advice := "set " + sourceRangesField + ", or recreate the Service with the " + subnetID + " of a private network"
-	if !r.facts.isExternalNetwork(network) {
-		if r.facts.isSharedPublicNetwork(network) && !r.hasVIPSecurityGroups() {
-			r.addAdvice(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; %s", network, advice)
+	advice := "set " + sourceRangesField + ", or recreate the Service with the " + setting.SubnetID + " of a private network"
+	if !r.facts.IsExternalNetwork(network) {
+		if r.facts.IsSharedPublicNetwork(network) && !r.hasVIPSecurityGroups() {
+			r.report.Advise(problem.OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; %s", network, advice)
 		}
 		return
 	}
-	warning := Notice{Reason: OnExternalNetwork, Message: fmt.Sprintf(
+	warning := problem.Notice{Reason: problem.OnExternalNetwork, Message: fmt.Sprintf(
 		"the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; %s", network, advice)}
-	if subnet := r.facts.subnet(r.ipv4VIPSubnet()); !leak.certain || subnet != nil && !neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
-		r.notices = append(r.notices, warning)
+	if subnet := r.facts.Subnet(r.ipv4VIPSubnet()); !leak.certain || subnet != nil && !neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
+		r.report.Notices = append(r.report.Notices, warning)
 		return
 	}
 	r.addMissingProtection(missingProtection{
-		problem: Problem{Key: internalLB, Message: "cannot be enforced on external network " + network + ": " + leak.cause, Advice: "block this access, or choose a private network with " + subnetID},
+		problem: problem.Problem{Key: setting.InternalLB, Message: "cannot be enforced on external network " + network + ": " + leak.cause, Advice: "block this access, or choose a private network with " + setting.SubnetID},
 		warning: warning, unenforced: true, widens: forAllPorts(r.losesListenerRestriction()),
 		affects: func(p *portIntent) bool {
 			return r.ipv4Restriction.open[p.key] || r.findInternalIPv4Leak([]portIntent{*p}).certain
@@ -251,7 +254,7 @@ func (r *resolver) findInternalIPv4Leak(ports []portIntent) accessLeak {
 	case r.hasVIPSecurityGroups():
 		return r.findLeakInVIPSecurityGroups(v1.IPv4Protocol, ports, isNarrowerThanIPv4Internet)
 	case !r.listenersCanRestrictClients():
-		return accessLeak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
+		return accessLeak{cause: problem.DescribeOctavia(r.caps) + " cannot restrict clients", certain: true}
 	default:
 		return r.findAmphoraAccessLeak()
 	}
@@ -274,9 +277,9 @@ func (r *resolver) warnAboutPublicNodePorts() {
 	const message = "the Service is internal, but all clients can reach its NodePorts at the public addresses of nodes, such as %s: %s"
 	address := cmp.Or(lists.Map(r.nodes, func(n node) string { return publicIPv4Address(n.object) })...)
 	if leak := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, r.ports, isNarrowerThanIPv4Internet); leak.certain {
-		r.addAdvice(NodePortsExposed, message, address, leak.cause+"; allow only private ranges there, or remove the nodes' public addresses")
+		r.report.Advise(problem.NodePortsExposed, message, address, leak.cause+"; allow only private ranges there, or remove the nodes' public addresses")
 	} else if r.managedGroupEnforcesRanges() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
-		r.addAdvice(NodePortsExposed, message, address, "its managed security group allows them; list the clients in "+sourceRangesField)
+		r.report.Advise(problem.NodePortsExposed, message, address, "its managed security group allows them; list the clients in "+sourceRangesField)
 	}
 }
 

@@ -13,8 +13,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
-	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -22,47 +23,42 @@ import (
 // the setting keeps its current value in the cloud until the user corrects it. For the settings in exposureSettings and
 // the lists that follow it, an invalid value has wider effects.
 
-// SettingHeldBack is the event reason for a setting that is left unchanged because its annotation is invalid.
-var SettingHeldBack = declareWarning(telemetry.Event{Reason: "SettingHeldBack", Harm: telemetry.NoLoss,
-	Meaning: "An annotation has an invalid value, so its setting is not changed. A new port gets the value of the other ports, and a new load balancer gets the default. Other changes are applied, unless the annotation controls access.",
-	Advice:  "Correct or remove the annotation. The new value takes effect immediately, so check that the pods expect it, especially for `proxy-protocol`."})
-
 const addressField = "spec.loadBalancerIP"
 
 var (
 	// exposureSettings control who can connect and whether traffic is encrypted. An invalid value makes the whole
 	// Service invalid.
-	exposureSettings = []string{internalLB, sourceRanges, vipGroups, class, balancerID, protocol, tlsContainer, sniContainers, tlsSecrets}
+	exposureSettings = []string{setting.InternalLB, setting.SourceRanges, setting.VipGroups, setting.Class, setting.BalancerID, setting.Protocol, setting.TlsContainer, setting.SniContainers, setting.TlsSecrets}
 	// addressSettings select the address. An invalid value blocks the creation of a floating IP or load balancer.
-	addressSettings = []string{addressField, balancerIP, floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}
+	addressSettings = []string{addressField, setting.BalancerIP, setting.FloatNetworkID, setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
 	// placementSettings select where the load balancer and its members are. An invalid value blocks the creation of a
 	// load balancer, because falling back to a default could put it in the wrong place for good, or send clients to the
 	// wrong nodes.
-	placementSettings = []string{subnetID, networkID, additionalSubnetID, portID, memberSubnetID, provider, flavorID, zone, nodeSelector}
+	placementSettings = []string{setting.SubnetID, setting.NetworkID, setting.AdditionalSubnetID, setting.PortID, setting.MemberSubnetID, setting.Provider, setting.FlavorID, setting.Zone, setting.NodeSelector}
 	// tlsSecuritySettings control the strength of encryption. An invalid value blocks a port that starts or stops
 	// using TLS; see checkInvalidTLSAnnotations.
-	tlsSecuritySettings = []string{tlsVersions, tlsCiphers, tlsToMembers}
+	tlsSecuritySettings = []string{setting.TlsVersions, setting.TlsCiphers, setting.TlsToMembers}
 )
 
 // invalidAnnotations maps the keys of invalid annotations to their problems. These settings keep their current values
 // while the rest of the Service is applied.
-type invalidAnnotations map[string]Problem
+type invalidAnnotations map[string]problem.Problem
 
 // HeldBack returns an error that joins a Problem for each setting that is left unchanged because its value is invalid.
 // It returns nil if there is none.
 func (intent Intent) HeldBack() error {
-	all := problems(slices.Collect(maps.Values(intent.annotations.invalid)))
-	return all.join()
+	all := problem.Problems(slices.Collect(maps.Values(intent.annotations.invalid)))
+	return all.Join()
 }
 
 // has reports whether an annotation is invalid. name is either a full key, or the name of a Service-wide annotation
 // without Prefix.
 func (d invalidAnnotations) has(name string) bool {
-	return d[Prefix+name].Key != "" || d[name].Key != ""
+	return d[setting.Prefix+name].Key != "" || d[name].Key != ""
 }
 
-func (d invalidAnnotations) problemsFor(names []string) []Problem {
-	return lists.Map(lists.Filter(names, d.has), func(name string) Problem { return cmp.Or(d[Prefix+name], d[name]) })
+func (d invalidAnnotations) problemsFor(names []string) []problem.Problem {
+	return lists.Map(lists.Filter(names, d.has), func(name string) problem.Problem { return cmp.Or(d[setting.Prefix+name], d[name]) })
 }
 
 // serviceWithoutInvalidValues returns a copy of the Service without the invalid values. If the load-balancer-ip
@@ -70,11 +66,11 @@ func (d invalidAnnotations) problemsFor(names []string) []Problem {
 func (d invalidAnnotations) serviceWithoutInvalidValues(original *v1.Service) *v1.Service {
 	service := original.DeepCopy()
 	maps.DeleteFunc(service.Annotations, func(key, _ string) bool { return d.has(key) })
-	if d.has(addressField) || d.has(balancerIP) {
+	if d.has(addressField) || d.has(setting.BalancerIP) {
 		service.Spec.LoadBalancerIP = ""
 	}
-	if d.has(nodeSelector) {
-		service.Annotations[Prefix+nodeSelector] = "" // selects all nodes; skipNewNodesIfSelectorInvalid filters them
+	if d.has(setting.NodeSelector) {
+		service.Annotations[setting.Prefix+setting.NodeSelector] = "" // selects all nodes; skipNewNodesIfSelectorInvalid filters them
 	}
 	return service
 }
@@ -86,30 +82,30 @@ func (s annotationScope) keyOfInvalidAnnotation(name string) string {
 		return ""
 	}
 	for _, portRef := range s.portRefs {
-		key := portPrefix + portRef + "." + name
+		key := setting.PortPrefix + portRef + "." + name
 		if s.invalid.has(key) {
 			return key
 		}
-		if s.isSet(annotationsByName[name], key) {
+		if s.isSet(setting.ByName[name], key) {
 			return ""
 		}
 	}
-	return s.invalid[Prefix+name].Key
+	return s.invalid[setting.Prefix+name].Key
 }
 
 // canSkipInvalidValue reports whether the rest of the Service can be applied although the value at key is invalid. key
 // is an annotation key or a field of the spec. If the result is false, the value makes the whole Service invalid.
 func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 	_, annotated := in.Service.Annotations[key]
-	name := cmp.Or(annotationName(key), key)
+	name := cmp.Or(setting.NameOf(key), key)
 	switch {
 	case !annotated && key != addressField, slices.Contains(r.blockingKeys, key):
 		return false
-	case name == internalLB:
+	case name == setting.InternalLB:
 		return in.Config.InternalLB // internal-lb in cloud.conf overrides the annotation
-	case name == sourceRanges:
+	case name == setting.SourceRanges:
 		return len(in.Service.Spec.LoadBalancerSourceRanges) > 0 // the field overrides the annotation
-	case name == subnetID, name == memberSubnetID:
+	case name == setting.SubnetID, name == setting.MemberSubnetID:
 		return r.hasIngress && !slices.ContainsFunc(in.Nodes, hasAmbiguousAddress)
 	case slices.Contains(slices.Concat(addressSettings, placementSettings, tlsSecuritySettings), name):
 		return r.hasIngress
@@ -123,16 +119,16 @@ func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations) {
 	preserved := map[stored.AnnotationKey]string{}
 	for key, p := range invalid {
-		intent.warn(SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
+		intent.report.Warn(problem.SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
 		if value, found := intent.lastApplied.Annotation(storedAnnotationKey(key)); found {
 			preserved[storedAnnotationKey(key)] = value
 		}
 	}
 	intent.applied.AddAnnotations(preserved)
-	if invalid.has(keepFloatingIP) {
+	if invalid.has(setting.KeepFloatingIP) {
 		intent.keepFloatingIP = true
 	}
-	if invalid.has(tags) {
+	if invalid.has(setting.Tags) {
 		// While the tags annotation is invalid, the load balancer keeps its tags: this adds none, and obsoleteTags
 		// removes none.
 		intent.creation.tags = nil
@@ -140,27 +136,27 @@ func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations)
 	for _, name := range lists.Filter(tagAnnotations, invalid.has) {
 		intent.addedTags[name], _ = parseTags(string(storedTagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
 	}
-	if invalid.has(memberSubnetID) {
-		intent.vip.memberSubnetSetting.value = intent.lastApplied.MemberSubnetID.Value()
+	if invalid.has(setting.MemberSubnetID) {
+		intent.vip.memberSubnetSetting.Value = intent.lastApplied.MemberSubnetID.Value()
 		intent.vip.memberSubnet = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.vip.memberSubnet)
 	}
-	if invalid.has(subnetID) {
-		intent.vip.subnet.value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.vip.subnet.value)
+	if invalid.has(setting.SubnetID) {
+		intent.vip.subnet.Value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.vip.subnet.Value)
 	}
 	derived := intent.config.EnableIngressHostname && strings.HasSuffix(intent.publishedIngress.Hostname, intent.config.IngressHostnameSuffix)
-	if invalid.has(hostname) && !derived {
+	if invalid.has(setting.PublishedHostname) && !derived {
 		intent.hostname = intent.publishedIngress.Hostname
 	}
-	if invalid.has(ipMode) {
+	if invalid.has(setting.IpMode) {
 		intent.ipMode = intent.publishedIPMode()
 	}
 }
 
 func describeEffectOfInvalidValue(key string) string {
 	switch key {
-	case Prefix + keepFloatingIP:
+	case setting.Prefix + setting.KeepFloatingIP:
 		return "the floating IP is kept, even if the Service is deleted"
-	case Prefix + nodeSelector:
+	case setting.Prefix + setting.NodeSelector:
 		return "no more nodes are added as members"
 	default:
 		return "the setting is not changed"
@@ -179,9 +175,9 @@ func (r *resolver) blockCreationIfPlacementInvalid() {
 	addressProblems := invalid.problemsFor(addressSettings)
 	switch {
 	case b == nil || b.Provisioning == tree.PendingDelete:
-		r.problems = slices.Concat(r.problems, addressProblems, invalid.problemsFor(placementSettings))
+		r.report.Problems = slices.Concat(r.report.Problems, addressProblems, invalid.problemsFor(placementSettings))
 	case b.Provisioning == tree.Failed: // the new load balancer can copy the other settings from the failed one
-		r.problems = append(r.problems, invalid.problemsFor([]string{portID})...)
+		r.report.Problems = append(r.report.Problems, invalid.problemsFor([]string{setting.PortID})...)
 	}
 	if ip := r.desired.FloatingIP; ip != nil && len(addressProblems) > 0 {
 		ip.BlockedReason = addressProblems[0].Error()
@@ -190,7 +186,7 @@ func (r *resolver) blockCreationIfPlacementInvalid() {
 
 // skipNewNodesIfSelectorInvalid keeps new nodes from becoming members while the node-selector annotation is invalid.
 func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
-	if !builder.annotations.invalid.has(nodeSelector) {
+	if !builder.annotations.invalid.has(setting.NodeSelector) {
 		return
 	}
 	members := sets.New[string]()
@@ -204,7 +200,7 @@ func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
 
 // whitespaceSensitiveKeys are the on/off annotations that kubernetes/cloud-provider-openstack ignores if their value
 // has leading or trailing white space.
-var whitespaceSensitiveKeys = []string{internalLB, Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor}
+var whitespaceSensitiveKeys = []string{setting.InternalLB, setting.Prefix + setting.ProxyProtocol, setting.Prefix + setting.ForwardedFor, setting.Prefix + setting.EnableMonitor}
 
 // isIgnoredForWhitespace reports whether an annotation has a value with surrounding white space, such as "true ", that
 // has never taken effect because cloud-provider-openstack ignores such values. The annotation must stay ignored after a
@@ -216,7 +212,7 @@ func isIgnoredForWhitespace(in Input, key string) bool {
 	if !padded || len(in.Service.Status.LoadBalancer.Ingress) == 0 {
 		return false
 	}
-	if key == internalLB && (trimmed != "true" || !isPublicIP(ShownAddress(in.Service))) {
+	if key == setting.InternalLB && (trimmed != "true" || !isPublicIP(ShownAddress(in.Service))) {
 		return false
 	}
 	return in.lastApplied().WasIgnoredForWhitespace(key, storedAnnotationKey(key))
@@ -229,8 +225,8 @@ func isPublicIP(text string) bool {
 
 // buildStillPublicWarning returns a warning if the Service is still public because its
 // openstack-internal-load-balancer annotation is invalid. Otherwise it returns nil.
-func (intent *Intent) buildStillPublicWarning(actual tree.Actual) []Notice {
-	invalid := lists.First(intent.annotations.problems, func(p Problem) bool { return p.Key == internalLB })
+func (intent *Intent) buildStillPublicWarning(actual tree.Actual) []problem.Notice {
+	invalid := lists.First(intent.annotations.Problems, func(p problem.Problem) bool { return p.Key == setting.InternalLB })
 	if invalid == nil || actual.Balancer == nil {
 		return nil
 	}
@@ -240,5 +236,5 @@ func (intent *Intent) buildStillPublicWarning(actual tree.Actual) []Notice {
 	if address == "" {
 		return nil
 	}
-	return []Notice{{Reason: SettingHeldBack, Message: fmt.Sprintf("%v. The Service is currently public at %s, and new ports are not added until this is fixed", *invalid, address)}}
+	return []problem.Notice{{Reason: problem.SettingHeldBack, Message: fmt.Sprintf("%v. The Service is currently public at %s, and new ports are not added until this is fixed", *invalid, address)}}
 }

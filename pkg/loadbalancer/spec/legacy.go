@@ -11,6 +11,8 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -81,13 +83,13 @@ func (c legacyIPv6Restriction) warnAboutRestriction(intent *Intent) {
 	}
 	remedy := "list them in " + sourceRangesField
 	if intent.hasSourceRanges {
-		remedy = "replace " + intent.ipv6InternetRanges + " in " + cmp.Or(intent.ranges.key, sourceRangesField) + " with their ranges"
+		remedy = "replace " + intent.ipv6InternetRanges + " in " + cmp.Or(intent.ranges.Key, sourceRangesField) + " with their ranges"
 	}
 	everybody := "::/0"
 	if intent.ipv6InternetRanges == everybody {
 		everybody = "2000::/3 and fc00::/7"
 	}
-	intent.addAdvice(IPv6ClientsRestricted, "the Service is internal, and allows only IPv6 clients inside the project, as it did before the upgrade (ports: %s); "+
+	intent.report.Advise(problem.IPv6ClientsRestricted, "the Service is internal, and allows only IPv6 clients inside the project, as it did before the upgrade (ports: %s); "+
 		"to choose the clients, %s; use %s for all", strings.Join(lists.Abridged(c, 5), ", "), remedy, everybody)
 }
 
@@ -96,7 +98,7 @@ func (c legacyIPv6Restriction) warnAboutRestriction(intent *Intent) {
 // listener.
 func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
 	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
-	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }
-	allowsPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
+	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.Value, p) }
+	allowsPrivate := !slices.ContainsFunc(ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
 	return allowsPrivate && !hasIPv6Internet(allowed.clients()) && l.Protocol != tree.Prometheus
 }

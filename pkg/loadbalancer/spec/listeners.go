@@ -8,6 +8,8 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -28,7 +30,7 @@ func (r *resolver) resolveListeners() {
 	slices.SortFunc(all, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
 	for i := 1; i < len(all); i++ {
 		if all[i].Key() == all[i-1].Key() {
-			r.reject("spec.ports", all[i].Key().String(), "is listed twice", "Octavia allows one listener per port and transport (TCP, UDP, SCTP); use another port")
+			r.report.Reject("spec.ports", all[i].Key().String(), "is listed twice", "Octavia allows one listener per port and transport (TCP, UDP, SCTP); use another port")
 		}
 	}
 	builder.fitMembersIntoHeartbeat(all)
@@ -106,45 +108,45 @@ func (r *resolver) isOwnPoolName(name string) bool {
 // checkProtocolSupport reports whether Octavia and the provider support the port's protocols, and records a problem if
 // not.
 func (r *resolver) checkProtocolSupport(p *portIntent) bool {
-	before := len(r.problems)
+	before := len(r.report.Problems)
 	where := "port " + cmp.Or(p.port.Name, p.key.String())
 	if p.key.Transport == tree.SCTP && !r.caps.Has(tree.SCTPListeners) {
-		r.reject(where, "SCTP", "needs Octavia 2.23, but this is "+r.describeOctavia(), "remove the port")
+		r.report.Reject(where, "SCTP", "needs Octavia 2.23, but this is "+problem.DescribeOctavia(r.caps), "remove the port")
 	}
 	if p.poolProtocol == tree.ProxyV2 && r.caps.Has(tree.Layer7) && !r.caps.Has(tree.ProxyV2Pools) {
-		r.rejectUnsupported(proxyProtocol, p.requestedBy[proxyProtocol])
+		r.report.RejectUnsupported(r.caps, setting.ProxyProtocol, p.requestedBy[setting.ProxyProtocol])
 	}
 	if !r.caps.Has(tree.Layer7) && (p.listenerProtocol != p.key.Transport || p.poolProtocol != p.key.Transport) {
-		requested := lists.Filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
+		requested := lists.Filter([]string{setting.TlsContainer, setting.ForwardedFor, setting.ProxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
 		for _, name := range requested {
-			r.rejectUnsupported(name, p.requestedBy[name])
+			r.report.RejectUnsupported(r.caps, name, p.requestedBy[name])
 		}
 		if len(requested) == 0 {
-			r.reject(where, string(p.listenerProtocol), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
+			r.report.Reject(where, string(p.listenerProtocol), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
 		}
 	}
-	return len(r.problems) == before
+	return len(r.report.Problems) == before
 }
 
 // supportedListenerSettings returns the port's listener settings that the API version and provider support. Each
 // unsupported setting causes a warning or an error.
 func (r *resolver) supportedListenerSettings(p *portIntent) tree.ListenerSettings {
 	l := &tree.Listener{Settings: p.settings}
-	for _, row := range listenerFieldSettings {
-		if r.caps.Has(row.requiredFeature) {
+	for _, row := range setting.ListenerFieldSettings {
+		if r.caps.Has(row.RequiredFeature) {
 			continue
 		}
-		row.clear(l)
-		if key := p.requestedBy[row.name]; key != "" && row.securityCritical {
-			r.rejectUnsupported(row.name, key)
+		row.Clear(l)
+		if key := p.requestedBy[row.Name]; key != "" && row.SecurityCritical {
+			r.report.RejectUnsupported(r.caps, row.Name, key)
 		} else {
-			r.warnUnsupported(row.name, key)
+			r.report.WarnUnsupported(r.caps, row.Name, key)
 		}
 	}
 	if !r.caps.Has(tree.HSTSHeader) {
 		l.Settings.HSTS = nil
-		if key := p.requestedBy[hstsMaxAge]; key != "" {
-			r.rejectUnsupported(hstsMaxAge, key)
+		if key := p.requestedBy[setting.HstsMaxAge]; key != "" {
+			r.report.RejectUnsupported(r.caps, setting.HstsMaxAge, key)
 		}
 	}
 	r.checkCiphers(p)

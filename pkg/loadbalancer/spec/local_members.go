@@ -12,6 +12,10 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -19,19 +23,8 @@ import (
 // kube-proxy which nodes have a pod, so its pools follow the pods: only the nodes with a pod are members.
 // docs/developing/performance.md compares this with a health monitor.
 
-// LocalEndpoints is what is known about the pods of a Service whose pools follow them.
-type LocalEndpoints struct {
-	// Slices are the Service's EndpointSlices. If there are none, all nodes are members.
-	Slices []*discovery.EndpointSlice
-	// Err is the error from reading Slices. The pools then keep their members, unless Forbidden is true.
-	Err error
-	// Forbidden is true if Err means that the controller has no permission to read EndpointSlices. All nodes are members
-	// then, because the controller would never learn that a pod has moved.
-	Forbidden bool
-}
-
 // NeedsLocalEndpoints reports whether the caller must set Facts.LocalEndpoints before it calls Resolve.
-func (intent Intent) NeedsLocalEndpoints(f Facts) bool {
+func (intent Intent) NeedsLocalEndpoints(f facts.Facts) bool {
 	if !intent.hasLocalPolicy() {
 		return false
 	}
@@ -101,7 +94,7 @@ func (builder *listenerBuilder) followPods(p *portIntent, pool *tree.Pool) {
 	pool.FollowsPods = true
 	known := builder.facts.LocalEndpoints
 	if known.Forbidden {
-		builder.warn(UnwatchedTraffic, "all nodes are members, so traffic to nodes without a pod may be lost: %v", known.Err)
+		builder.report.Warn(problem.UnwatchedTraffic, "all nodes are members, so traffic to nodes without a pod may be lost: %v", known.Err)
 		return
 	}
 	if known.Err == nil && len(known.Slices) == 0 {
@@ -110,13 +103,13 @@ func (builder *listenerBuilder) followPods(p *portIntent, pool *tree.Pool) {
 	current := ptr.Deref(builder.existingPool(p), tree.Pool{}).Members
 	var chosen []tree.Member
 	for _, family := range builder.memberFamilies(p) {
-		candidates := lists.Filter(pool.Members, func(m tree.Member) bool { return familyOfAddress(m.Address) == family })
+		candidates := lists.Filter(pool.Members, func(m tree.Member) bool { return ips.FamilyOf(m.Address) == family })
 		nodes := groupNodesByPodState(known.Slices, p.port.Name, family)
 		if len(nodes.serving) > 0 && len(candidates) > 0 && len(membersOnNodes(candidates, nodes.serving)) == 0 {
-			builder.warn(UnwatchedTraffic, "the Service's pods run only on nodes that are down or cannot be members, so traffic may be lost; "+
-				"check the label %s and the annotation %s", v1.LabelNodeExcludeBalancers, Prefix+nodeSelector)
+			builder.report.Warn(problem.UnwatchedTraffic, "the Service's pods run only on nodes that are down or cannot be members, so traffic may be lost; "+
+				"check the label %s and the annotation %s", v1.LabelNodeExcludeBalancers, setting.Prefix+setting.NodeSelector)
 		}
-		ofFamily := lists.Filter(current, func(m tree.Member) bool { return familyOfAddress(m.Address) == family })
+		ofFamily := lists.Filter(current, func(m tree.Member) bool { return ips.FamilyOf(m.Address) == family })
 		chosen = append(chosen, builder.withoutLaterAdditions(chooseLocalMembers(candidates, current, nodes), ofFamily)...)
 	}
 	slices.SortFunc(chosen, func(a, b tree.Member) int { return a.Compare(b.Target) })

@@ -10,6 +10,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -82,7 +83,7 @@ func (m manualRanges) controllerMightHaveSetCIDRs() bool {
 // controllerRestrictedIPv6 reports whether the controller, rather than an operator, set the listener's allowed CIDRs to
 // block the IPv6 internet.
 func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
-	saved, actual := rangesFromAllowedCIDRs(splitCommas(m.allowed[l.Key().String()])), rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
+	saved, actual := rangesFromAllowedCIDRs(setting.SplitCommas(m.allowed[l.Key().String()])), rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
 	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && hasIPv6Internet(saved.clients())
 	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.blocksSomeClients(v1.IPv4Protocol)
 	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.prefixesForFamilies(v1.IPv4Protocol), saved.prefixesForFamilies(v1.IPv4Protocol))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
 )
 
 func (intent *Intent) loadManualSettings() {
@@ -41,9 +42,9 @@ func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 	switch name {
 	case stored.NoHealthMonitor:
 		return slices.ContainsFunc(intent.ports, func(p portIntent) bool {
-			return p.healthCheckNodePort != 0 && !intent.isExplicitlySet(&p, enableMonitor)
+			return p.healthCheckNodePort != 0 && !intent.isExplicitlySet(&p, setting.EnableMonitor)
 		})
-	case ipMode:
+	case setting.IpMode:
 		return intent.ipMode == ""
 	case stored.WithoutFloatingIP:
 		return !intent.internal
@@ -59,20 +60,20 @@ func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 // settingsThatDetermine returns the names of all settings that can determine the value of the given setting. For example,
 // the result for protocol includes x-forwarded-for, because that annotation turns a TCP listener into an HTTP listener.
 func settingsThatDetermine(name string) []string {
-	choosesProtocol := []string{protocol, useAppProtocol, tlsContainer, tlsSecrets}
+	choosesProtocol := []string{setting.Protocol, setting.UseAppProtocol, setting.TlsContainer, setting.TlsSecrets}
 	switch name {
-	case tlsContainer:
+	case setting.TlsContainer:
 		return choosesProtocol
-	case protocol:
-		return append(choosesProtocol, forwardedFor, forwardedPort, forwardedProto)
-	case sniContainers:
-		return []string{sniContainers, tlsSecrets}
-	case monitorProtocol, stored.HealthMonitorPort:
+	case setting.Protocol:
+		return append(choosesProtocol, setting.ForwardedFor, setting.ForwardedPort, setting.ForwardedProto)
+	case setting.SniContainers:
+		return []string{setting.SniContainers, setting.TlsSecrets}
+	case setting.MonitorProtocol, stored.HealthMonitorPort:
 		return httpCheckAnnotations
-	case enableMonitor:
-		return append([]string{enableMonitor}, httpCheckAnnotations...)
+	case setting.EnableMonitor:
+		return append([]string{setting.EnableMonitor}, httpCheckAnnotations...)
 	case sourceRangesSetting:
-		return []string{sourceRangesSetting, vipGroups}
+		return []string{sourceRangesSetting, setting.VipGroups}
 	default:
 		return []string{name}
 	}
@@ -81,16 +82,16 @@ func settingsThatDetermine(name string) []string {
 // isExplicitlySet reports whether the Service or cloud.conf explicitly determines a setting of the port.
 func (intent *Intent) isExplicitlySet(p *portIntent, name string) bool {
 	return slices.ContainsFunc(settingsThatDetermine(name), func(name string) bool {
-		return p.annotations.lookUpRawAnnotation(name).key != "" || intent.isSetByConfigOrSpec(name)
+		return p.annotations.lookUpRawAnnotation(name).Key != "" || intent.isSetByConfigOrSpec(name)
 	})
 }
 
 // lookUpRawAnnotation returns the key and the unparsed value of the annotation that specifies the named setting. The
 // key is "" if the annotation is unset, or is an Enum with an empty value.
-func (s annotationScope) lookUpRawAnnotation(name string) setting[string] {
+func (s annotationScope) lookUpRawAnnotation(name string) setting.Value[string] {
 	found := s.text(name, "")
-	if found.value == "" && annotationsByName[name].Kind == Enum {
-		return setting[string]{}
+	if found.Value == "" && setting.ByName[name].Kind == setting.Enum {
+		return setting.Value[string]{}
 	}
 	return found
 }
@@ -99,15 +100,15 @@ func (s annotationScope) lookUpRawAnnotation(name string) setting[string] {
 // all ports.
 func (intent *Intent) isSetByConfigOrSpec(name string) bool {
 	switch conf := &intent.config; name {
-	case method:
+	case setting.Method:
 		return intent.class.LBMethod != "" || conf.Names("lb-method")
-	case monitorDelay, monitorTimeout, monitorRetries, monitorRetriesDown:
+	case setting.MonitorDelay, setting.MonitorTimeout, setting.MonitorRetries, setting.MonitorRetriesDown:
 		return conf.Names(strings.TrimPrefix(name, "health-"))
-	case enableMonitor:
+	case setting.EnableMonitor:
 		return conf.CreateMonitor
-	case useAppProtocol:
+	case setting.UseAppProtocol:
 		return conf.UseAppProtocol
-	case tlsContainer:
+	case setting.TlsContainer:
 		return conf.DefaultTLSContainerRef != ""
 	case sourceRangesSetting:
 		return intent.hasSourceRanges

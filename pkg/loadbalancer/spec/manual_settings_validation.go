@@ -8,6 +8,8 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -19,25 +21,25 @@ import (
 // annotation.
 func (intent *Intent) isValidManualValue(name, value string) bool {
 	switch name {
-	case tlsContainer, sniContainers:
+	case setting.TlsContainer, setting.SniContainers:
 		return isValidCertificateRef(value, intent.config.ContainerStore)
-	case protocol:
+	case setting.Protocol:
 		return tree.Protocol(value).Transport() == tree.TCP
-	case tlsCiphers:
+	case setting.TlsCiphers:
 		return cipherListPattern.MatchString(value) && !noCipherPattern.MatchString(value)
-	case monitorPath:
+	case setting.MonitorPath:
 		return monitorPathPattern.MatchString(value)
-	case monitorCodes:
+	case setting.MonitorCodes:
 		_, advice := parseHealthCheckCodes(value)
 		return advice == ""
 	}
-	isPortSetting := slices.ContainsFunc(portSettings(), func(row portSetting) bool { return row.name == name })
-	if a := annotationsByName[name]; !isPortSetting || a.Kind == Bool {
+	isPortSetting := slices.ContainsFunc(portSettings(), func(row setting.PortSetting) bool { return row.Name == name })
+	if a := setting.ByName[name]; !isPortSetting || a.Kind == setting.Bool {
 		return true // these settings have few valid values, and Octavia validates them
 	}
-	r := &reader{rawValues: map[string]string{Prefix + name: value}}
+	r := &reader{rawValues: map[string]string{setting.Prefix + name: value}}
 	r.serviceScope().readCanonicalValue(name)
-	return len(r.problems) == 0
+	return len(r.Problems) == 0
 }
 
 // invalidItemsOfSetting returns the invalid items in the saved value of one setting. A value has several items if it is
@@ -67,14 +69,14 @@ func (r *resolver) checkManualSettings() {
 		r.manualSettings = maps.Clone(r.manualSettings)
 	}
 	for _, group := range groups {
-		if group.Name == tlsContainer {
-			r.reject(LoadBalancerSettings, group.Value, "is not the reference of a Barbican container or secret", "specify a Secret with tls-secrets")
+		if group.Name == setting.TlsContainer {
+			r.report.Reject(setting.LoadBalancerSettings, group.Value, "is not the reference of a Barbican container or secret", "specify a Secret with tls-secrets")
 			continue
 		}
 		for _, port := range group.Ports {
 			delete(r.manualSettings, stored.ManualSettingKey{Name: group.Name, Port: port})
 		}
-		r.addAdvice(SettingNotSupported, "%s: the value %q of %s is invalid, and has no effect on port %s; set the annotation %s",
-			LoadBalancerSettings, text.Short(group.Value), group.Name, strings.Join(lists.Abridged(group.Ports, 5), ", "), Prefix+group.Name)
+		r.report.Advise(problem.SettingNotSupported, "%s: the value %q of %s is invalid, and has no effect on port %s; set the annotation %s",
+			setting.LoadBalancerSettings, text.Short(group.Value), group.Name, strings.Join(lists.Abridged(group.Ports, 5), ", "), setting.Prefix+group.Name)
 	}
 }

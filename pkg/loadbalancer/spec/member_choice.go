@@ -12,6 +12,8 @@ import (
 	"underlay/internal/nodestate"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/subset"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -58,8 +60,8 @@ func (builder *listenerBuilder) chooseMemberNodes() {
 	}
 	selection.RemovalCanWait = builder.onlyWorkingNodesLeave()
 	if builder.facts.Search.Failing && builder.isOnTrial() || builder.facts.Search.Action == subset.Widen && selection.Reselected {
-		builder.addAdvice(TryingOtherNodes, "no member passed its health checks, so more nodes are members for now; "+
-			"if only some nodes can serve the Service, select them with %s", Prefix+nodeSelector)
+		builder.report.Advise(problem.TryingOtherNodes, "no member passed its health checks, so more nodes are members for now; "+
+			"if only some nodes can serve the Service, select them with %s", setting.Prefix+setting.NodeSelector)
 	}
 }
 
@@ -93,7 +95,7 @@ func (builder *listenerBuilder) newSubsetRequest() subset.Request {
 		Now: builder.facts.Now, Search: builder.facts.Search.Action,
 		Minimal: builder.facts.Balancer != nil && builder.facts.Balancer.Provisioning == tree.Failed,
 	}
-	if pools := builder.poolsInUse(); len(pools) > 0 && builder.annotations.invalid.has(maxMemberNodes) {
+	if pools := builder.poolsInUse(); len(pools) > 0 && builder.annotations.invalid.has(setting.MaxMemberNodes) {
 		request.Limit, request.Minimal = max(countServingNodes(pools[0]), 1), true
 	}
 	return request

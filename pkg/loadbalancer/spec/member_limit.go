@@ -13,6 +13,9 @@ import (
 	"underlay/internal/owner"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/subset"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -30,7 +33,7 @@ func MemberLimit(service *v1.Service, conf config.LoadBalancer) int {
 }
 
 func (s annotationScope) readMemberLimit(conf config.LoadBalancer) int {
-	return min(cmp.Or(s.integer(maxMemberNodes, conf.MaxMemberNodes).value, noMemberLimit), noMemberLimit)
+	return min(cmp.Or(s.integer(setting.MaxMemberNodes, conf.MaxMemberNodes).Value, noMemberLimit), noMemberLimit)
 }
 
 // LimitsNodes reports whether there are more nodes than the Service's limit.
@@ -40,7 +43,7 @@ func (intent Intent) LimitsNodes() bool { return len(intent.nodes) > intent.memb
 func countServingNodes(pool *tree.Pool) int {
 	byFamily := map[v1.IPFamily]int{}
 	for _, m := range lists.Pointers(pool.Members) {
-		byFamily[familyOfAddress(m.Address)] += min(ptr.Deref(m.Weight, 1), 1)
+		byFamily[ips.FamilyOf(m.Address)] += min(ptr.Deref(m.Weight, 1), 1)
 	}
 	return max(byFamily[v1.IPv4Protocol], byFamily[v1.IPv6Protocol])
 }
@@ -157,20 +160,9 @@ func (builder *listenerBuilder) isOnTrial() bool {
 	})
 }
 
-// NodeSearch is the state of the search for nodes that pass the Service's health checks.
-type NodeSearch struct {
-	Action subset.Search
-	// Failing is true if no member passes a health check, although the Service has ready endpoints.
-	Failing bool
-	// Health holds subset.Node.Health by member address. It omits the members whose checks have no result yet.
-	Health map[string]int
-	// NodesWithPods has the names of the nodes with a ready pod of the Service.
-	NodesWithPods sets.Set[string]
-}
-
 // MonitoredPools returns the pools whose health checks decide Facts.Search. There are none if all nodes get connections
 // anyway. onTrial is true if the pools have members that the search has added.
-func (intent Intent) MonitoredPools(f Facts) (pools []*tree.Pool, onTrial bool) {
+func (intent Intent) MonitoredPools(f facts.Facts) (pools []*tree.Pool, onTrial bool) {
 	allUsable := !slices.ContainsFunc(intent.nodes, func(n node) bool { return !n.status.Usable() })
 	if intent.hasLocalPolicy() || allUsable && !intent.LimitsNodes() {
 		return nil, false

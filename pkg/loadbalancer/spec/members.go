@@ -12,6 +12,9 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/subset"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -39,11 +42,11 @@ func (r *resolver) resolveBackends() {
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
 	awaitsFirstNode := r.facts.Balancer == nil && r.isWaitingForFirstNode()
 	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.usesPodMembers }) {
-		r.warn(NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
+		r.report.Warn(problem.NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
 	}
 	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation, or the configured
 	// member subnet has changed since the last reconcile.
-	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSubnetSetting.key == "" && !r.memberSubnetChanged() {
+	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSubnetSetting.Key == "" && !r.memberSubnetChanged() {
 		r.preservedMemberSubnets = map[tree.Target]*string{}
 		for _, l := range b.Listeners {
 			for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
@@ -76,7 +79,7 @@ func drainLeavingBackends(backends []backend) []backend {
 // buildBackendsForFamily returns a backend for each node that has an address of the IP family. Nodes with the same
 // address yield one backend, for the first node that isBetterOwnerOfAddress prefers.
 func (r *resolver) buildBackendsForFamily(family v1.IPFamily) []backend {
-	chosen := r.facts.subnet(r.configuredMemberSubnet())
+	chosen := r.facts.Subnet(r.configuredMemberSubnet())
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
 	configured, vipSubnetID := r.memberSubnetForFamily(family, chosen), r.desiredVIPSubnetID(family)
 	mayOverride := r.canOverrideMemberSubnet(configured)
@@ -89,7 +92,7 @@ func (r *resolver) buildBackendsForFamily(family v1.IPFamily) []backend {
 		if m.address == "" {
 			continue
 		}
-		found := r.facts.findNodeNeutronPort(n, m.address)
+		found := n.neutronPort(r.facts.PortIndex, m.address)
 		m.port = found.port
 		m.subnet = cmp.Or(configured, found.subnet, vipSubnetID)
 		if mayOverride && (r.isWrongMemberSubnet(m.subnet, m.port) || r.mayLackRouteToNode(m.subnet, m.port)) {
@@ -123,7 +126,7 @@ func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 	}
 	all := sets.New[string]()
 	for _, m := range r.existingMembers() {
-		if familyOfAddress(m.Address) == family {
+		if ips.FamilyOf(m.Address) == family {
 			all.Insert(m.Address)
 		}
 	}
@@ -139,10 +142,10 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *neutron.Port) bool
 	if !isPortOutsideSubnet(port, subnetID) {
 		return false
 	}
-	if r.facts.isExternalSubnet(subnetID) {
-		return !r.facts.isExternalNetwork(port.NetworkID)
+	if r.facts.IsExternalSubnet(subnetID) {
+		return !r.facts.IsExternalNetwork(port.NetworkID)
 	}
-	subnet := r.facts.subnet(subnetID)
+	subnet := r.facts.Subnet(subnetID)
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
 }
 
@@ -150,7 +153,7 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *neutron.Port) bool
 // That is assumed if the subnet is shared and has public addresses, and the port is neither in that subnet nor on an
 // external network.
 func (r *resolver) mayLackRouteToNode(subnetID string, port *neutron.Port) bool {
-	return isPortOutsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
+	return isPortOutsideSubnet(port, subnetID) && r.facts.IsSharedPublicSubnet(subnetID) && !r.facts.IsExternalNetwork(port.NetworkID)
 }
 
 // isPortOutsideSubnet reports whether a port is known to have no address in the subnet.
@@ -164,7 +167,7 @@ func isPortOutsideSubnet(port *neutron.Port, subnetID string) bool {
 //   - Existing members use the configured subnet, and the provider is not ovn. Adding the nodes' subnet would then
 //     change the address from which the load balancer connects to all members.
 func (r *resolver) canOverrideMemberSubnet(configured string) bool {
-	if configured == "" || r.vip.memberSubnetSetting.value != "" {
+	if configured == "" || r.vip.memberSubnetSetting.Value != "" {
 		return false
 	}
 	return r.caps.Provider == tree.OVN || !slices.ContainsFunc(r.existingMembers(), func(m *tree.Member) bool {
@@ -218,8 +221,8 @@ func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	anyOnline := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
 	fails := !anyOnline && slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
 	addNotice := func(affectsService bool) {
-		r.addWarning(affectsService, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
-			b.name, subnetID, b.port.NetworkID, Prefix+memberSubnetID)
+		r.report.Notify(affectsService, problem.WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
+			b.name, subnetID, b.port.NetworkID, setting.Prefix+setting.MemberSubnetID)
 	}
 	switch certain := r.isWrongMemberSubnet(subnetID, b.port); {
 	case certain && r.caps.Provider == tree.OVN:
@@ -244,16 +247,16 @@ func (r *resolver) memberSubnetForFamily(family v1.IPFamily, chosen *neutron.Sub
 // configuredMemberSubnet returns the subnet configured for members, or "". If only a VIP subnet is configured, the
 // members use the subnet that the VIP is actually in.
 func (r *resolver) configuredMemberSubnet() string {
-	if r.vip.memberSubnet != "" || r.vip.subnet.value == "" {
+	if r.vip.memberSubnet != "" || r.vip.subnet.Value == "" {
 		return r.vip.memberSubnet
 	}
-	return cmp.Or(r.desired.Balancer.VIP.SubnetID, r.vip.subnet.value)
+	return cmp.Or(r.desired.Balancer.VIP.SubnetID, r.vip.subnet.Value)
 }
 
 // desiredVIPSubnetID returns the subnet ID of the desired VIP of the IP family, or "".
 func (r *resolver) desiredVIPSubnetID(family v1.IPFamily) string {
 	for i, vip := range r.desired.Balancer.VIPs() {
-		vipFamily := familyOfAddress(vip.Address)
+		vipFamily := ips.FamilyOf(vip.Address)
 		if vipFamily == "" && i < len(r.vipFamilies) {
 			vipFamily = r.vipFamilies[i]
 		}

@@ -7,13 +7,15 @@ import (
 
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // monitorIntent holds the requested health monitor settings of one port.
 type monitorIntent struct {
 	// enabled comes from the enable-health-monitor annotation, or else from create-monitor in cloud.conf.
-	enabled setting[bool]
+	enabled setting.Value[bool]
 	// delay and timeout are in seconds.
 	delay, timeout, retries, retriesDown int
 	// http is nil unless annotations request an HTTP health check.
@@ -22,11 +24,11 @@ type monitorIntent struct {
 
 func (s annotationScope) readMonitorIntent(conf config.LoadBalancer) monitorIntent {
 	return monitorIntent{
-		enabled:     s.boolean(enableMonitor, conf.CreateMonitor),
-		delay:       s.integer(monitorDelay, int(conf.MonitorDelay/time.Second)).value,
-		timeout:     s.integer(monitorTimeout, int(conf.MonitorTimeout/time.Second)).value,
-		retries:     s.integer(monitorRetries, conf.MonitorMaxRetries).value,
-		retriesDown: s.integer(monitorRetriesDown, conf.MonitorMaxRetriesDown).value,
+		enabled:     s.boolean(setting.EnableMonitor, conf.CreateMonitor),
+		delay:       s.integer(setting.MonitorDelay, int(conf.MonitorDelay/time.Second)).Value,
+		timeout:     s.integer(setting.MonitorTimeout, int(conf.MonitorTimeout/time.Second)).Value,
+		retries:     s.integer(setting.MonitorRetries, conf.MonitorMaxRetries).Value,
+		retriesDown: s.integer(setting.MonitorRetriesDown, conf.MonitorMaxRetriesDown).Value,
 	}
 }
 
@@ -47,7 +49,7 @@ func (p *portIntent) buildHealthMonitor(caps tree.Capabilities) *tree.Monitor {
 	m := p.monitor
 	// The ovn provider monitors only TCP and UDP.
 	// Source: ovn_octavia_provider/driver.py, _validate_hm_support.
-	if !m.enabled.value && (!local || m.enabled.key != "") || caps.Provider == tree.OVN && p.key.Transport == tree.SCTP {
+	if !m.enabled.Value && (!local || m.enabled.Key != "") || caps.Provider == tree.OVN && p.key.Transport == tree.SCTP {
 		return nil
 	}
 	desired := p.newMonitor(string(p.key.Transport))
@@ -73,8 +75,8 @@ func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 // detects the nodes without a pod.
 func (r *resolver) warnAboutMissingMonitor(p *portIntent, pool *tree.Pool) {
 	monitor := pool.Monitor
-	if monitor == nil && p.monitor.enabled.value {
-		r.addAdvice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
+	if monitor == nil && p.monitor.enabled.Value {
+		r.report.Advise(problem.SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
 	r.warnIfHTTPCheckUnsupported(p, monitor)
 	if p.healthCheckNodePort == 0 || pool.FollowsPods || monitor != nil && monitor.Type == "HTTP" {
@@ -84,19 +86,19 @@ func (r *resolver) warnAboutMissingMonitor(p *portIntent, pool *tree.Pool) {
 		r.warnIfNodePortCheckInsufficient(p, monitor)
 		return
 	}
-	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
+	why := "annotation " + p.monitor.enabled.Key + " turns the health monitor off"
 	switch {
-	case p.hasInvalidAnnotation(enableMonitor):
-		why = "annotation " + p.annotations.keyOfInvalidAnnotation(enableMonitor) + " cannot be read"
-	case p.monitor.enabled.key != "":
+	case p.hasInvalidAnnotation(setting.EnableMonitor):
+		why = "annotation " + p.annotations.keyOfInvalidAnnotation(setting.EnableMonitor) + " cannot be read"
+	case p.monitor.enabled.Key != "":
 	case r.caps.ThirdParty():
 		why = fmt.Sprintf("the provider %s gets no health monitor by default; if it honors the monitor port of members, set annotation %s: \"true\"",
-			text.Short(r.caps.Provider), Prefix+enableMonitor)
+			text.Short(r.caps.Provider), setting.Prefix+setting.EnableMonitor)
 	default:
 		why = fmt.Sprintf("another controller created the load balancer without a health monitor that queries kube-proxy, and Underlay does not add one; allow the load balancer to reach the nodes' TCP port %d "+
-			"(healthCheckNodePort), then set annotation %s: \"true\"", p.healthCheckNodePort, Prefix+enableMonitor)
+			"(healthCheckNodePort), then set annotation %s: \"true\"", p.healthCheckNodePort, setting.Prefix+setting.EnableMonitor)
 	}
-	r.warn(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
+	r.report.Warn(problem.UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }
 
 // warnIfNodePortCheckInsufficient warns that traffic might go to nodes without a pod, for a port with
@@ -109,8 +111,8 @@ func (r *resolver) warnIfNodePortCheckInsufficient(p *portIntent, monitor *tree.
 		if monitor != nil {
 			return
 		}
-		remedy = fmt.Sprintf("to check the NodePort instead, set annotation %s: \"true\"", cmp.Or(p.monitor.enabled.key, Prefix+enableMonitor))
+		remedy = fmt.Sprintf("to check the NodePort instead, set annotation %s: \"true\"", cmp.Or(p.monitor.enabled.Key, setting.Prefix+setting.EnableMonitor))
 	}
-	r.warn(UnwatchedTraffic, "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s",
-		p.key, r.describeOctavia(), remedy)
+	r.report.Warn(problem.UnwatchedTraffic, "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s",
+		p.key, problem.DescribeOctavia(r.caps), remedy)
 }

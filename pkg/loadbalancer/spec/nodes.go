@@ -17,6 +17,9 @@ import (
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/subset"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 )
 
 // node holds the properties of a Kubernetes node that are needed to make it a pool member.
@@ -49,7 +52,7 @@ const (
 // initialized yet. It does not indicate an invalid setting.
 var ErrNoNodes error = noNodesProblem
 
-var noNodesProblem = Problem{Key: "nodes", Message: "none is initialized yet", Advice: "the load balancer is created in the subnet of the first node"}
+var noNodesProblem = problem.Problem{Key: "nodes", Message: "none is initialized yet", Advice: "the load balancer is created in the subnet of the first node"}
 
 // isInitialized reports whether the cloud provider has initialized a node. It also checks the addresses, because the
 // cloud node controller removes the taint first and writes the addresses afterwards.
@@ -68,7 +71,7 @@ func (intent *Intent) isWaitingForFirstNode() bool {
 // readNodes sets intent.nodes and intent.allNodes, sorted by name. Nodes that are excluded from load balancers are
 // normally left out of both. If the pool members are pods, allNodes includes them, because a pod can run on any node.
 func (intent *Intent) readNodes(s annotationScope, in Input) {
-	selector, usesPods := s.labels(nodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
+	selector, usesPods := s.labels(setting.NodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
 	withPods := nodesWithPods(in)
 	intent.memberLimit, intent.configuredMemberLimit = MemberLimit(in.Service, in.Config), s.readMemberLimit(in.Config)
 	intent.nodes, intent.allNodes = make([]node, 0, len(in.Nodes)), make([]node, 0, len(in.Nodes))
@@ -84,7 +87,7 @@ func (intent *Intent) readNodes(s annotationScope, in Input) {
 			member.state = nodeDraining
 		}
 		intent.allNodes = append(intent.allNodes, member)
-		if !Excluded(n) && matchesSelector(n, selector.value) {
+		if !Excluded(n) && matchesSelector(n, selector.Value) {
 			intent.nodes = append(intent.nodes, member)
 		}
 	}
@@ -121,8 +124,8 @@ func nodesWithPods(in Input) map[string]bool {
 	return found
 }
 
-func explainNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
-	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.value).String()), selector.describeSource(nodeSelector))
+func explainNoNodes(all []*v1.Node, selector setting.Value[map[string]string]) string {
+	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.Value).String()), selector.DescribeSource(setting.NodeSelector))
 	switch {
 	case len(all) == 0:
 		return "the cluster has no node"
@@ -130,7 +133,7 @@ func explainNoNodes(all []*v1.Node, selector setting[map[string]string]) string 
 		return "no node is initialized yet"
 	case !slices.ContainsFunc(all, func(n *v1.Node) bool { return !Excluded(n) }):
 		return "every node has the label " + v1.LabelNodeExcludeBalancers
-	case slices.ContainsFunc(all, func(n *v1.Node) bool { return matchesSelector(n, selector.value) }):
+	case slices.ContainsFunc(all, func(n *v1.Node) bool { return matchesSelector(n, selector.Value) }):
 		return "every node with " + wanted + " also has the label " + v1.LabelNodeExcludeBalancers
 	default:
 		return "no node has " + wanted
@@ -140,7 +143,7 @@ func explainNoNodes(all []*v1.Node, selector setting[map[string]string]) string 
 // Selects reports whether the Service's node selector matches the node.
 func Selects(service *v1.Service, conf config.LoadBalancer, n *v1.Node) bool {
 	r := &reader{rawValues: service.Annotations}
-	return matchesSelector(n, r.serviceScope().labels(nodeSelector, conf.NodeSelector).value)
+	return matchesSelector(n, r.serviceScope().labels(setting.NodeSelector, conf.NodeSelector).Value)
 }
 
 func matchesSelector(n *v1.Node, selector map[string]string) bool {
@@ -157,8 +160,8 @@ func newNode(n *v1.Node) node {
 	out.status = NodeStatus(n)
 	for _, kind := range []v1.NodeAddressType{v1.NodeInternalIP, v1.NodeExternalIP} {
 		for _, a := range n.Status.Addresses {
-			if a.Type == kind && familyOfAddress(a.Address) != "" {
-				out.addresses = append(out.addresses, canonicalIP(a.Address))
+			if a.Type == kind && ips.FamilyOf(a.Address) != "" {
+				out.addresses = append(out.addresses, ips.Canonical(a.Address))
 			}
 		}
 	}
@@ -169,14 +172,14 @@ func newNode(n *v1.Node) node {
 func publicIPv4Address(n *v1.Node) string {
 	for _, a := range n.Status.Addresses {
 		if isIP := a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP; isIP && neutron.PublicIPv4(neutron.ParseRange(a.Address)) {
-			return canonicalIP(a.Address)
+			return ips.Canonical(a.Address)
 		}
 	}
 	return ""
 }
 
 func (n node) addressesOf(family v1.IPFamily) []string {
-	return lists.Filter(n.addresses, func(address string) bool { return familyOfAddress(address) == family })
+	return lists.Filter(n.addresses, func(address string) bool { return ips.FamilyOf(address) == family })
 }
 
 // preferredAddress returns the node's first address of the IP family, or "". If subnet is not nil, an address in that
@@ -215,7 +218,7 @@ func NodeAddresses(nodes []*v1.Node, kinds ...v1.NodeAddressType) map[string]boo
 	addresses := map[string]bool{}
 	for _, node := range nodes {
 		for _, a := range node.Status.Addresses {
-			if ip := canonicalIP(a.Address); ip != "" && (len(kinds) == 0 || slices.Contains(kinds, a.Type)) {
+			if ip := ips.Canonical(a.Address); ip != "" && (len(kinds) == 0 || slices.Contains(kinds, a.Type)) {
 				addresses[ip] = true
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 )
 
 type portAndSubnet struct {
@@ -15,13 +16,13 @@ type portAndSubnet struct {
 	subnet string
 }
 
-// findNodeNeutronPort returns the Neutron port that has the address and belongs to the node's server, and the ID of the
+// neutronPort returns the Neutron port that has the address and belongs to the node's server, and the ID of the
 // address's subnet. If the node's server is unknown, the port of any server qualifies, but only if no other server port
 // has the address. The result is the zero value if no port qualifies.
-func (f *Facts) findNodeNeutronPort(n node, address string) portAndSubnet {
-	server := n.identity.Server(f.PortIndex.HasDevice)
+func (n node) neutronPort(index *neutron.PortIndex, address string) portAndSubnet {
+	server := n.identity.Server(index.HasDevice)
 	var found portAndSubnet
-	for _, port := range f.PortIndex.WithAddress(address) {
+	for _, port := range index.WithAddress(address) {
 		switch {
 		case server == "" && !port.OfServer(), server != "" && port.DeviceID != server:
 		case found.port == nil, server != "" && port.ID < found.port.ID:
@@ -36,11 +37,11 @@ func (f *Facts) findNodeNeutronPort(n node, address string) portAndSubnet {
 // NodeSubnets maps each node address to its subnet IDs. It omits addresses whose Neutron port is not in ports.
 func NodeSubnets(all []*v1.Node, ports []neutron.Port) map[string][]string {
 	nodes := lists.Map(all, newNode)
-	facts := Facts{PortIndex: neutron.IndexPorts(ports)}
+	index := neutron.IndexPorts(ports)
 	subnetsByAddress := map[string][]string{}
 	for _, n := range nodes {
 		for _, address := range n.addresses {
-			if found := facts.findNodeNeutronPort(n, address); found.port != nil {
+			if found := n.neutronPort(index, address); found.port != nil {
 				subnetsByAddress[address] = append(subnetsByAddress[address], found.subnet)
 			}
 		}
@@ -61,7 +62,7 @@ func AddressesWithoutPort(index *neutron.PortIndex, nodes []*v1.Node) (missing [
 		server := nodeidentity.Of(n).Server(index.HasDevice)
 		ofNode := func(p *neutron.Port) bool { return p.DeviceID != "" && (server == "" || p.DeviceID == server) }
 		for _, a := range n.Status.Addresses {
-			if ip := canonicalIP(a.Address); a.Type == v1.NodeInternalIP && ip != "" && !slices.ContainsFunc(index.WithAddress(ip), ofNode) {
+			if ip := ips.Canonical(a.Address); a.Type == v1.NodeInternalIP && ip != "" && !slices.ContainsFunc(index.WithAddress(ip), ofNode) {
 				missing = append(missing, NodeAddress{n.Name, ip})
 			}
 		}

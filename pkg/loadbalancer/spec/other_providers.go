@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
 )
 
 const betaPrefix = "service.beta.kubernetes.io/"
@@ -48,7 +49,7 @@ func isInternalValue(value string, _ map[string]string) bool { return value == "
 func omitsSomeClients(value string, _ map[string]string) bool { return !config.ListsAllClients(value) }
 
 func omitsInternetTag(value string, _ map[string]string) bool {
-	return !slices.Contains(splitCommas(value), "internet")
+	return !slices.Contains(setting.SplitCommas(value), "internet")
 }
 
 func createsPrivateELB(value string, _ map[string]string) bool {
@@ -63,7 +64,7 @@ func enablesELBAccessList(_ string, all map[string]string) bool {
 // findProtectionsOfOtherProviders returns the annotations that would protect the Service on another cloud. It returns none
 // for a Service that is explicitly public.
 func findProtectionsOfOtherProviders(annotations map[string]string) (found []unknownAnnotation) {
-	if strings.TrimSpace(annotations[internalLB]) == "false" {
+	if strings.TrimSpace(annotations[setting.InternalLB]) == "false" {
 		return nil
 	}
 	for _, p := range ProviderAnnotations {
@@ -72,9 +73,9 @@ func findProtectionsOfOtherProviders(annotations map[string]string) (found []unk
 			continue
 		}
 		a := unknownAnnotation{key: p.Key, provider: p.Provider, meant: p.Meant,
-			advice: "list the clients in " + sourceRangesField + ", or set " + internalLB + ` to "false" if the Service is meant to be public`}
+			advice: "list the clients in " + sourceRangesField + ", or set " + setting.InternalLB + ` to "false" if the Service is meant to be public`}
 		if p.Meant == config.Internal {
-			a.intended, a.advice = internalLB, "set "+internalLB+` to "true", or to "false" if the Service is meant to be public`
+			a.intended, a.advice = setting.InternalLB, "set "+setting.InternalLB+` to "true", or to "false" if the Service is meant to be public`
 		}
 		found = append(found, a)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -33,7 +34,7 @@ func (r *resolver) checkPeerPorts() {
 	current, planned := r.countListeners()
 	add := func(exposed tree.Key, affects func(*portIntent) bool) {
 		cause, advice := describePeerPort(exposed, planned)
-		r.addMissingProtection(r.unenforcedRestriction(SourceRangesNotEnforced, cause, advice, affects))
+		r.addMissingProtection(r.unenforcedRestriction(problem.SourceRangesNotEnforced, cause, advice, affects))
 	}
 	isNew := func(p *portIntent) bool { return !r.serves(p) }
 	changesBalancer := r.facts.Balancer != nil && (r.wasPublished() || r.facts.Shared)
@@ -67,8 +68,8 @@ func (r *resolver) checkPeerPorts() {
 func (r *resolver) warnIfPeerPortPossible(p *portIntent, listeners int) {
 	if r.ownListener(p) != nil {
 		cause, advice := describePeerPort(p.key, listeners)
-		r.addAdvice(SourceRangesNotEnforced, "%s may not be enforced if the load balancer has had other listeners: %s; %s",
-			cmp.Or(r.ranges.key, "the restriction of clients"), cause, advice)
+		r.report.Advise(problem.SourceRangesNotEnforced, "%s may not be enforced if the load balancer has had other listeners: %s; %s",
+			cmp.Or(r.ranges.Key, "the restriction of clients"), cause, advice)
 	}
 }
 
@@ -84,7 +85,7 @@ func (r *resolver) countListeners() (current, planned int) {
 	if b := r.facts.Balancer; b != nil {
 		current = len(b.Listeners) - len(r.ownListeners())
 	}
-	if r.prometheus.port.value != 0 {
+	if r.prometheus.port.Value != 0 {
 		current++
 	}
 	return current + len(lists.Filter(lists.Pointers(r.ports), r.serves)), current + len(r.ports)

@@ -10,6 +10,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -74,7 +76,7 @@ func newPod(e *discovery.Endpoint, port int) (pod, bool) {
 	if !ready && !terminating || len(e.Addresses) == 0 {
 		return pod{}, false
 	}
-	p := pod{Target: tree.Target{Address: canonicalIP(e.Addresses[0]), Port: port}, family: familyOfAddress(e.Addresses[0])}
+	p := pod{Target: tree.Target{Address: ips.Canonical(e.Addresses[0]), Port: port}, family: ips.FamilyOf(e.Addresses[0])}
 	if ready {
 		p.weight = 1
 	}
@@ -94,7 +96,7 @@ func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 		if r.podRoutes {
 			why = "the provider " + r.caps.Provider + " cannot reach pods"
 		}
-		r.warn(NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.key, why)
+		r.report.Warn(problem.NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.key, why)
 		return members
 	}
 	for _, pod := range p.pods {

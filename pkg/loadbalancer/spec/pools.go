@@ -6,6 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -41,7 +43,7 @@ func (r *resolver) buildPoolSettings(p *portIntent) tree.PoolSettings {
 	if r.caps.Has(tree.MemberTLS) {
 		s.TLSEnabled = p.tlsToMembers
 	} else if ptr.Deref(p.tlsToMembers, false) {
-		r.rejectUnsupported(tlsToMembers, p.requestedBy[tlsToMembers])
+		r.report.RejectUnsupported(r.caps, setting.TlsToMembers, p.requestedBy[setting.TlsToMembers])
 	}
 	return s
 }
@@ -51,8 +53,8 @@ func (r *resolver) buildPoolSettings(p *portIntent) tree.PoolSettings {
 // different provider than cloud.conf specifies.
 func (r *resolver) resolveMethod(p *portIntent) string {
 	const sourceIPPort, roundRobin = "SOURCE_IP_PORT", "ROUND_ROBIN"
-	chosen, why := p.method.value, ""
-	inheritsOVNDefault := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
+	chosen, why := p.method.Value, ""
+	inheritsOVNDefault := p.method.Key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
 	switch {
 	// ovn releases after 2026.1 also support SOURCE_IP, but the API version does not show this. If an existing pool
 	// uses the algorithm, the provider evidently supports it.
@@ -62,10 +64,10 @@ func (r *resolver) resolveMethod(p *portIntent) string {
 	case inheritsOVNDefault && r.class.LBMethod == "":
 		chosen = roundRobin
 	case chosen == sourceIPPort && (inheritsOVNDefault || !r.caps.SourceIPPort()):
-		chosen, why = roundRobin, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
+		chosen, why = roundRobin, "SOURCE_IP_PORT is not supported by "+problem.DescribeOctavia(r.caps)+", so ROUND_ROBIN is used"
 	}
-	if why != "" && p.method.key != "" {
-		r.addAdvice(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
+	if why != "" && p.method.Key != "" {
+		r.report.Advise(problem.SettingNotSupported, "%s has no effect: %s", p.method.Key, why)
 	}
 	return chosen
 }
@@ -96,7 +98,7 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	}
 	s.Persistence.Type = sourceIP
 	if !r.caps.Has(tree.SessionPersistence) {
-		r.warn(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
+		r.report.Warn(problem.SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, problem.DescribeOctavia(r.caps))
 		return
 	}
 	var sticky *tree.PoolSettings // the existing pool's settings, if it already has session affinity
@@ -111,7 +113,7 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 		s.Method = new(r.chooseMethodForAffinity(p, *s.Method, sticky))
 	}
 	if r.affinitySeconds != defaultAffinitySeconds {
-		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityTimeoutField, p.key)
+		r.report.Advise(problem.SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityTimeoutField, p.key)
 	}
 }
 
@@ -122,12 +124,12 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 // member again, so it is used instead of the default, ROUND_ROBIN. However, a pool that already has affinity and
 // ROUND_ROBIN keeps that algorithm, because a change would move clients to other members.
 func (r *resolver) chooseMethodForAffinity(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
-	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
+	byDefault := p.method.Key == "" && chosen == "ROUND_ROBIN"
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
 		return sourceIP
 	}
-	r.addAdvice(SettingNotSupported, "port %s: with the method %s, a single amphora loses session affinity at every update of the load balancer; "+
-		"to keep it, set annotation %s: %s, which reassigns clients once", p.key, chosen, Prefix+method, sourceIP)
+	r.report.Advise(problem.SettingNotSupported, "port %s: with the method %s, a single amphora loses session affinity at every update of the load balancer; "+
+		"to keep it, set annotation %s: %s, which reassigns clients once", p.key, chosen, setting.Prefix+setting.Method, sourceIP)
 	return chosen
 }
 

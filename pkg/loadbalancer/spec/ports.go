@@ -14,6 +14,8 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -30,7 +32,7 @@ type portIntent struct {
 	// secrets lists the names of the TLS Secrets, starting with the default certificate. It is empty if the port uses
 	// Barbican references instead.
 	secrets      []string
-	method       setting[string]
+	method       setting.Value[string]
 	tlsToMembers *bool
 	monitor      monitorIntent
 	// usesPodMembers is true if the port has no NodePort, so that its members are pods.
@@ -51,7 +53,7 @@ type portIntent struct {
 func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerClass) {
 	name := intent.cluster.BalancerName(intent.service)
 	if len(in.Service.Spec.Ports) == 0 {
-		r.reject("spec.ports", "", "the Service has no port", "add at least one")
+		r.Reject("spec.ports", "", "the Service has no port", "add at least one")
 	}
 	r.ports = indexPorts(in.Service)
 	var pods map[string][]pod
@@ -64,7 +66,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		p := portIntent{
 			port: port, annotations: s, requestedBy: map[string]string{},
 			listenerName: owner.PartName("listener", i, name), poolName: owner.PartName("pool", i, name), monitorName: owner.PartName("monitor", i, name),
-			method:  s.enum(method, cmp.Or(class.LBMethod, in.Config.LBMethod)),
+			method:  s.enum(setting.Method, cmp.Or(class.LBMethod, in.Config.LBMethod)),
 			monitor: s.readMonitorIntent(in.Config),
 		}
 		tcpScope := s.scopeForTCPSettings(port)
@@ -140,8 +142,8 @@ func (s annotationScope) scopeForTCPSettings(port v1.ServicePort) annotationScop
 func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	switch x := r.ports; {
 	case x.names.Has(portRef), x.numbers.Has(portRef), len(x.numbers) == 0:
-	case isTuningAnnotation(annotationName(key)):
-		intent.warn(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(portRef), x.validPortsHint())
+	case isTuningAnnotation(setting.NameOf(key)):
+		intent.report.Warn(problem.UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(portRef), x.validPortsHint())
 	default:
 		r.rejectWholeService(key, "", "the Service has no port "+strconv.Quote(text.Short(portRef)), x.validPortsHint())
 	}
@@ -149,5 +151,5 @@ func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 
 func isTuningAnnotation(name string) bool {
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
-	return slices.ContainsFunc([]string{"timeout-", "connection-limit", method, enableMonitor, "health-monitor-"}, hasPrefix)
+	return slices.ContainsFunc([]string{"timeout-", "connection-limit", setting.Method, setting.EnableMonitor, "health-monitor-"}, hasPrefix)
 }

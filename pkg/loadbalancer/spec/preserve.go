@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -110,8 +111,8 @@ func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener
 	}
 	for _, row := range lists.Pointers(portSettings()) {
 		text, preserved := builder.preservedValue(p, row)
-		if preserved && row.appliesTo(l, builder.caps) && builder.isPreservedValueCompatible(p, l, row.name, text) {
-			row.set(l, text)
+		if preserved && row.AppliesTo(l, builder.caps) && builder.isPreservedValueCompatible(p, l, row.Name, text) {
+			row.Set(l, text)
 		}
 	}
 }
@@ -119,20 +120,20 @@ func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener
 // preservedValue returns the value that a setting keeps although the Service does not request it: the current value if
 // the annotation is invalid, or else a saved value that was set directly in Octavia. preserved is false if there is no
 // such value.
-func (builder *listenerBuilder) preservedValue(p *portIntent, row *portSetting) (text string, preserved bool) {
-	if from := builder.fallbackListener(p, row.name); from != nil && (isTerminatedHTTPS(from) || !row.onlyTLS) {
-		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: builder.fallbackPool(p, row.name)}); ok {
+func (builder *listenerBuilder) preservedValue(p *portIntent, row *setting.PortSetting) (text string, preserved bool) {
+	if from := builder.fallbackListener(p, row.Name); from != nil && (setting.IsTerminatedHTTPS(from) || !row.OnlyTLS) {
+		if text, ok := row.Get(&tree.Listener{Settings: from.Settings, Pool: builder.fallbackPool(p, row.Name)}); ok {
 			return text, true
 		}
 	}
-	return builder.manualSettings.ValueForPort(p.key, row.name)
+	return builder.manualSettings.ValueForPort(p.key, row.Name)
 }
 
 // isPreservedValueCompatible reports whether text, the value to keep for the named setting, works with the other
 // settings of the desired listener l. For example, an affinity timeout requires SOURCE_IP persistence.
 func (builder *listenerBuilder) isPreservedValueCompatible(p *portIntent, l *tree.Listener, name, text string) bool {
 	switch name {
-	case monitorCodes:
+	case setting.MonitorCodes:
 		return p.healthCheckNodePort == 0 || strings.Contains(text, "200") // on a healthy node, kube-proxy answers any request with 200
 	case affinitySetting:
 		return text == sourceIP || parsesHTTP(l.Protocol) || hasCookiePersistence(builder.existingPool(p), l.Pool.Protocol)
@@ -192,7 +193,7 @@ func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Ac
 		}
 		needsProxy = needsProxy || isProxyProtocol(p.poolProtocol) || len(p.secrets) > 0
 	}
-	if intent.manualSettings.HasServiceWideValue(ipMode) && !needsProxy {
+	if intent.manualSettings.HasServiceWideValue(setting.IpMode) && !needsProxy {
 		intent.ipMode = "vip"
 	}
 	return intent

@@ -5,6 +5,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/access"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -30,10 +32,10 @@ func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 	if from != nil && from.Protocol != p.listenerProtocol && from.Protocol != tree.Prometheus {
 		p.copyProtocolFrom(from)
 	}
-	if manual, found := builder.manualSettings.ValueForPort(p.key, proxyProtocol); found {
+	if manual, found := builder.manualSettings.ValueForPort(p.key, setting.ProxyProtocol); found {
 		p.poolProtocol = tree.Protocol(manual)
 	}
-	switch pool := builder.fallbackPool(p, proxyProtocol); {
+	switch pool := builder.fallbackPool(p, setting.ProxyProtocol); {
 	case pool == nil:
 	case isProxyProtocol(pool.Protocol):
 		p.poolProtocol = pool.Protocol
@@ -50,13 +52,13 @@ func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 // A pool can end up without HTTP because use-app-protocol or a header annotation is invalid. A new port that requests
 // tls-to-members is then rejected, so that it does not send unencrypted traffic.
 func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
-	requested := p.annotations.text(tlsToMembers, "").value == "true"
+	requested := p.annotations.text(setting.TlsToMembers, "").Value == "true"
 	if p.poolProtocol == tree.HTTP {
 		p.tlsToMembers = &requested
 		return
 	}
 	p.tlsToMembers = nil
-	for _, name := range []string{useAppProtocol, forwardedFor, forwardedPort, forwardedProto} {
+	for _, name := range []string{setting.UseAppProtocol, setting.ForwardedFor, setting.ForwardedPort, setting.ForwardedProto} {
 		if requested && p.hasInvalidAnnotation(name) && builder.existingByKey[p.key] == nil {
 			builder.failOnInvalidAnnotation(p, name)
 		}
@@ -66,7 +68,7 @@ func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 // failOnInvalidAnnotation makes Resolve return an error for the port's invalid annotation with the given name. Without
 // this call, the annotation would only be skipped.
 func (builder *listenerBuilder) failOnInvalidAnnotation(p *portIntent, name string) {
-	builder.problems = append(builder.problems, builder.annotations.invalid[p.annotations.keyOfInvalidAnnotation(name)])
+	builder.report.Problems = append(builder.report.Problems, builder.annotations.invalid[p.annotations.keyOfInvalidAnnotation(name)])
 }
 
 // findListenerToCopyProtocol returns a listener whose protocol the port must keep, or nil if the requested protocol
@@ -77,11 +79,11 @@ func (builder *listenerBuilder) findListenerToCopyProtocol(p *portIntent) *tree.
 	switch {
 	case p.hasExplicitProtocol || p.listenerProtocol == tree.TerminatedHTTPS:
 		return nil
-	case isTerminatedHTTPS(from):
+	case setting.IsTerminatedHTTPS(from):
 		return from
-	case isTerminatedHTTPS(actual):
+	case setting.IsTerminatedHTTPS(actual):
 		return nil
-	case p.hasInvalidAnnotation(useAppProtocol):
+	case p.hasInvalidAnnotation(setting.UseAppProtocol):
 		return actual
 	}
 	for _, h := range headerAnnotations {
@@ -91,7 +93,7 @@ func (builder *listenerBuilder) findListenerToCopyProtocol(p *portIntent) *tree.
 			return nil
 		}
 	}
-	if isTerminatedHTTPS(from) {
+	if setting.IsTerminatedHTTPS(from) {
 		return nil
 	}
 	return from
@@ -100,16 +102,14 @@ func (builder *listenerBuilder) findListenerToCopyProtocol(p *portIntent) *tree.
 // stubListenerForManualProtocol returns a stub listener with the port's protocol and certificate if these were set
 // directly in Octavia, or nil.
 func (builder *listenerBuilder) stubListenerForManualProtocol(p *portIntent) *tree.Listener {
-	if ref, found := builder.manualSettings.ValueForPort(p.key, tlsContainer); found {
+	if ref, found := builder.manualSettings.ValueForPort(p.key, setting.TlsContainer); found {
 		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &ref, HSTS: &tree.HSTS{}}}
 	}
-	if manual, found := builder.manualSettings.ValueForPort(p.key, protocol); found {
+	if manual, found := builder.manualSettings.ValueForPort(p.key, setting.Protocol); found {
 		return &tree.Listener{Protocol: tree.Protocol(manual)}
 	}
 	return nil
 }
-
-func isTerminatedHTTPS(l *tree.Listener) bool { return l != nil && l.Protocol == tree.TerminatedHTTPS }
 
 // copyProtocolFrom gives the port the protocol of l and, if l terminates TLS, its default certificate and HSTS
 // settings.
@@ -123,7 +123,7 @@ func (p *portIntent) copyProtocolFrom(l *tree.Listener) {
 	} else if p.settings.InsertHeaders == nil {
 		p.settings.InsertHeaders = map[string]string{}
 	}
-	if isTerminatedHTTPS(l) {
+	if setting.IsTerminatedHTTPS(l) {
 		p.settings.DefaultTLSContainerRef = l.Settings.DefaultTLSContainerRef
 		p.settings.HSTS = l.Settings.HSTS
 	}
@@ -138,8 +138,8 @@ func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 			continue
 		}
 		from := builder.fallbackListener(p, name)
-		had, wants := isTerminatedHTTPS(from), p.listenerProtocol == tree.TerminatedHTTPS
-		if name == tlsToMembers {
+		had, wants := setting.IsTerminatedHTTPS(from), p.listenerProtocol == tree.TerminatedHTTPS
+		if name == setting.TlsToMembers {
 			had = from != nil && from.Pool != nil && from.Pool.Protocol == tree.HTTP
 			wants = p.poolProtocol == tree.HTTP
 		}
@@ -159,7 +159,7 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 	if builder.hasVIPSecurityGroups() {
 		return
 	}
-	manual := splitCommas(text)
+	manual := setting.SplitCommas(text)
 	restrictIPv6 := func(ranges rangesIntent) {
 		l.Settings.AllowedCIDRs = lists.Map(builder.restrictIPv6Ranges(ranges).prefixesForFamilies(builder.vipFamilies...), netip.Prefix.String)
 	}
@@ -171,7 +171,7 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 	case !isManual, builder.internalBehindFloatingIP:
 		builder.preserveEmptyAllowedCIDRs(p, l)
 	case !builder.caps.Has(tree.AllowedCIDRs):
-		builder.reject("port "+p.key.String(), text, "are allowed CIDRs that were set manually, and that "+builder.describeOctavia()+" cannot enforce",
+		builder.report.Reject("port "+p.key.String(), text, "are allowed CIDRs that were set manually, and that "+problem.DescribeOctavia(builder.caps)+" cannot enforce",
 			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
 	case builder.restrictsIPv6() && hasIPv6Internet(access.Listed(manual)):
 		restrictIPv6(rangesFromAllowedCIDRs(manual))
@@ -195,7 +195,7 @@ func (builder *listenerBuilder) preserveEmptyAllowedCIDRs(p *portIntent, l *tree
 // preservedMetricsListeners returns the existing Prometheus listener while the prometheus-port annotation is invalid.
 // It omits the listener if a port of the Service needs the same port number.
 func (builder *listenerBuilder) preservedMetricsListeners() (preserved []tree.Listener) {
-	if !builder.annotations.invalid.has(promPort) {
+	if !builder.annotations.invalid.has(setting.PromPort) {
 		return nil
 	}
 	for _, l := range builder.existing {

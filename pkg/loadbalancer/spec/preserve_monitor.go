@@ -9,30 +9,31 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // httpCheckAnnotations are the annotations that select the type of the health monitor and implicitly enable it.
-var httpCheckAnnotations = []string{monitorProtocol, monitorPath, monitorCodes, monitorMethod}
+var httpCheckAnnotations = []string{setting.MonitorProtocol, setting.MonitorPath, setting.MonitorCodes, setting.MonitorMethod}
 
 // chooseMonitor returns the port's desired health monitor, or nil for none. memberPort is the monitor_port that the
 // members must keep, or nil if they get the usual one. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
-	if pool := builder.fallbackPool(p, enableMonitor); pool != nil {
-		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.keyOfInvalidAnnotation(enableMonitor)}
+	if pool := builder.fallbackPool(p, setting.EnableMonitor); pool != nil {
+		p.monitor.enabled = setting.Value[bool]{Value: pool.MonitorID != "", Key: p.annotations.keyOfInvalidAnnotation(setting.EnableMonitor)}
 	}
 	requested := p.monitor.enabled
-	if !requested.value && requested.key != "" {
+	if !requested.Value && requested.Key != "" {
 		return nil, nil
 	}
 	if from := builder.fallbackMonitorPool(p); from != nil && from.Monitor != nil {
 		return p.newMonitorFrom(from.Monitor), monitorPortOf(from)
 	}
 	onlyKubeProxy := builder.mustProbeKubeProxy(p)
-	if _, isManual := builder.manualSettings.ValueForPort(p.key, enableMonitor); isManual {
-		p.monitor.enabled.value = true
+	if _, isManual := builder.manualSettings.ValueForPort(p.key, setting.EnableMonitor); isManual {
+		p.monitor.enabled.Value = true
 	}
-	if p.monitor.enabled.value || builder.getsMonitorByDefault(p) {
+	if p.monitor.enabled.Value || builder.getsMonitorByDefault(p) {
 		monitor = p.buildHealthMonitor(builder.caps)
 	}
 	if monitor == nil || onlyKubeProxy {
@@ -46,21 +47,21 @@ func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Moni
 // With that option, cloud-provider-openstack creates monitors that check the NodePorts instead, and this controller
 // accepts those monitors.
 func (builder *listenerBuilder) mustProbeKubeProxy(p *portIntent) bool {
-	return p.healthCheckNodePort != 0 && p.monitor.enabled.value && !builder.config.ProviderRequiresSerialAPICalls
+	return p.healthCheckNodePort != 0 && p.monitor.enabled.Value && !builder.config.ProviderRequiresSerialAPICalls
 }
 
 // applyManualMonitorSettings returns the requested monitor or, if a monitor type was set directly in Octavia, a monitor
 // of that type. memberPort is the members' monitor_port if that was set directly in Octavia, or nil.
 func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, requested *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
 	monitor = requested
-	if kind, isManual := builder.manualSettings.ValueForPort(p.key, monitorProtocol); isManual {
+	if kind, isManual := builder.manualSettings.ValueForPort(p.key, setting.MonitorProtocol); isManual {
 		monitor = p.newMonitor(kind)
 		if kind == "HTTP" || kind == "HTTPS" {
 			monitor.HTTPMethod, monitor.URLPath, monitor.ExpectedCodes = new("GET"), new("/"), new("200")
 		}
 	}
 	if port, isManual := builder.manualSettings.ValueForPort(p.key, stored.HealthMonitorPort); isManual {
-		memberPort = new(atoiOrZero(port))
+		memberPort = new(setting.AtoiOrZero(port))
 	}
 	return monitor, memberPort
 }
@@ -71,7 +72,7 @@ func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, reques
 //   - A healthCheckNodePort or a valid annotation determines the type.
 //   - The existing monitor checks a healthCheckNodePort that the Service no longer has.
 func (builder *listenerBuilder) fallbackMonitorPool(p *portIntent) *tree.Pool {
-	decided := p.healthCheckNodePort != 0 || p.annotations.lookUpRawAnnotation(monitorProtocol).key != ""
+	decided := p.healthCheckNodePort != 0 || p.annotations.lookUpRawAnnotation(setting.MonitorProtocol).Key != ""
 	if decided || builder.probesStaleHealthCheckPort(p, builder.existingPool(p)) {
 		return nil
 	}

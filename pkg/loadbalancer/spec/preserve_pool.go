@@ -9,18 +9,19 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // preserveMethod keeps the port's load balancing algorithm if it was set directly in Octavia or its annotation is
 // invalid. The value is treated as if an annotation specified it. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) preserveMethod(p *portIntent) {
-	value, preserved := builder.manualSettings.ValueForPort(p.key, method)
-	if pool := builder.fallbackPool(p, method); pool != nil && pool.Settings.Method != nil {
+	value, preserved := builder.manualSettings.ValueForPort(p.key, setting.Method)
+	if pool := builder.fallbackPool(p, setting.Method); pool != nil && pool.Settings.Method != nil {
 		value, preserved = *pool.Settings.Method, true
 	}
 	if preserved {
-		p.method = setting[string]{value: value, key: Prefix + method}
+		p.method = setting.Value[string]{Value: value, Key: setting.Prefix + setting.Method}
 	}
 }
 

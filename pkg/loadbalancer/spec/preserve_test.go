@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -81,7 +82,7 @@ func textOrEmpty(text *string) string {
 }
 
 // keysOf are the ways to write an annotation: for the Service, and for one port.
-func keysOf(a spec.Annotation) (keys []string) {
+func keysOf(a setting.Annotation) (keys []string) {
 	if !a.OnlyPort && !a.Written {
 		keys = append(keys, a.Key())
 	}
@@ -98,7 +99,7 @@ func TestHeldBack_EveryAnnotation(t *testing.T) {
 	creation := strings.Fields(`load-balancer-ip subnet-id network-id additional-subnet-id port-id member-subnet-id floating-network-id floating-subnet-id
 		floating-subnet lb-provider flavor-id availability-zone node-selector tls-versions tls-ciphers tls-to-members`)
 	nonsense := strings.Repeat("[? ", 100) + "kube_service_" // no tag may begin so
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if a.Name == "floating-subnet-tags" || a.Name == "replace" { // any text is valid
 			continue
 		}
@@ -171,8 +172,8 @@ func TestSourceRanges_AsTheOtherControllerReads(t *testing.T) {
 
 // What an annotation would set was set by hand. It stays until the Service has named it, and stops naming it.
 func TestAdopted_EveryPortSetting(t *testing.T) {
-	for _, a := range spec.Annotations {
-		if !a.PerPort && a.Kind != spec.CIDRs || slices.Contains([]string{"tls-secrets", "prometheus-source-ranges"}, a.Name) {
+	for _, a := range setting.Annotations {
+		if !a.PerPort && a.Kind != setting.CIDRs || slices.Contains([]string{"tls-secrets", "prometheus-source-ranges"}, a.Name) {
 			continue
 		}
 		for _, key := range keysOf(a) {

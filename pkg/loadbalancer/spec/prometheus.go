@@ -8,26 +8,28 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // prometheusIntent holds the settings of the listener that serves the load balancer's metrics.
 type prometheusIntent struct {
-	port   setting[int] // 0 if no listener is requested
-	ranges setting[[]netip.Prefix]
+	port   setting.Value[int] // 0 if no listener is requested
+	ranges setting.Value[[]netip.Prefix]
 }
 
 func (s annotationScope) readPrometheusIntent(service *v1.Service) prometheusIntent {
-	result := prometheusIntent{port: s.integer(promPort, 0), ranges: s.cidrs(promRanges)}
+	result := prometheusIntent{port: s.integer(setting.PromPort, 0), ranges: s.cidrs(setting.PromRanges)}
 	switch {
-	case result.port.key == "" && result.ranges.key != "":
-		s.reject(result.ranges.key, "", "has no effect without prometheus-port", "set prometheus-port too, or remove it")
-	case result.port.value > 0 && len(result.ranges.value) == 0:
-		s.reject(result.port.key, strconv.Itoa(result.port.value), "needs prometheus-source-ranges: metrics are not public by default", "list the ranges that may read them, such as 10.0.0.0/8; 0.0.0.0/0 allows all")
+	case result.port.Key == "" && result.ranges.Key != "":
+		s.Reject(result.ranges.Key, "", "has no effect without prometheus-port", "set prometheus-port too, or remove it")
+	case result.port.Value > 0 && len(result.ranges.Value) == 0:
+		s.Reject(result.port.Key, strconv.Itoa(result.port.Value), "needs prometheus-source-ranges: metrics are not public by default", "list the ranges that may read them, such as 10.0.0.0/8; 0.0.0.0/0 allows all")
 	}
 	for _, p := range service.Spec.Ports {
-		if int(p.Port) == result.port.value && isTCP(p) {
-			s.reject(result.port.key, strconv.Itoa(result.port.value), "is a port of the Service", "choose another one")
+		if int(p.Port) == result.port.Value && isTCP(p) {
+			s.Reject(result.port.Key, strconv.Itoa(result.port.Value), "is a port of the Service", "choose another one")
 		}
 	}
 	return result
@@ -36,24 +38,24 @@ func (s annotationScope) readPrometheusIntent(service *v1.Service) prometheusInt
 // buildMetricsListeners returns the desired Prometheus listener as a list of one, or nil if the listener is not
 // requested or not supported.
 func (r *resolver) buildMetricsListeners() []tree.Listener {
-	if r.prometheus.port.value == 0 {
+	if r.prometheus.port.Value == 0 {
 		return nil
 	}
 	if !r.caps.Has(tree.PrometheusListeners) {
-		r.warn(SettingNotSupported, "%s", r.noEffectMessage(promPort, r.prometheus.port.key))
+		r.report.Warn(problem.SettingNotSupported, "%s", problem.NoEffect(r.caps, setting.PromPort, r.prometheus.port.Key))
 		return nil
 	}
 	l := tree.Listener{
 		Name: owner.PartName("listener", len(r.ports), r.balancerName), Tags: []string{r.balancerName},
-		Protocol: tree.Prometheus, Port: r.prometheus.port.value,
+		Protocol: tree.Prometheus, Port: r.prometheus.port.Value,
 	}
 	ranges := rangesIntent(r.prometheus.ranges)
 	l.Settings.AllowedCIDRs = lists.Map(ranges.prefixesForFamilies(r.vipFamilies...), netip.Prefix.String)
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:
-		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")
+		r.report.Reject(setting.Prefix+setting.PromRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")
 	case r.hasVIPSecurityGroups() && ranges.blocksSomeClients(r.vipFamilies...):
-		r.reject(Prefix+promRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+vipGroups)
+		r.report.Reject(setting.Prefix+setting.PromRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+setting.VipGroups)
 	case r.hasVIPSecurityGroups(), r.needsEmptyAllowedCIDRs(ranges):
 		l.Settings.AllowedCIDRs = []string{}
 	}

@@ -15,6 +15,7 @@ import (
 	"underlay/internal/neutron"
 	_ "underlay/internal/testing/seeded"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -43,7 +44,7 @@ func services(t *rapid.T, value *rapid.Generator[string]) *v1.Service {
 		s.Spec.Ports[i].AppProtocol = &app
 	}
 	for range rapid.IntRange(0, 6).Draw(t, "annotations") {
-		a := rapid.SampledFrom(spec.Annotations).Draw(t, "annotation")
+		a := rapid.SampledFrom(setting.Annotations).Draw(t, "annotation")
 		key := a.Key()
 		if a.PerPort && rapid.Bool().Draw(t, "for a port") {
 			key = spec.Prefix + "port." + rapid.SampledFrom([]string{"http", "443", "", "9"}).Draw(t, "port") + "." + a.Name

@@ -10,6 +10,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -20,9 +22,9 @@ import (
 // missingProtection is a protection that the Service requests, or may request, and that cannot be provided.
 type missingProtection struct {
 	// problem is reported for a port that is refused.
-	problem Problem
+	problem problem.Problem
 	// warning is reported for a port that is served without the protection.
-	warning Notice
+	warning problem.Notice
 	// affects reports whether a port lacks the protection. If it is nil, all ports do.
 	affects func(*portIntent) bool
 	// widens reports whether a port that already serves would be less protected than it is now. It may be nil.
@@ -34,9 +36,9 @@ type missingProtection struct {
 }
 
 // problemWith returns the problem, and reports whether the Service's source ranges can be applied despite it.
-func (m *missingProtection) problemWith(ranges rangesState) Problem {
+func (m *missingProtection) problemWith(ranges problem.RangesState) problem.Problem {
 	problem := m.problem
-	problem.ranges = ranges
+	problem.Ranges = ranges
 	return problem
 }
 
@@ -54,13 +56,13 @@ func forAllPorts(result bool) func(*portIntent) bool { return func(*portIntent) 
 
 // unenforcedRestriction describes a restriction of clients that the cloud does not enforce, because of cause.
 func (r *resolver) unenforcedRestriction(reason, cause, advice string, affects func(*portIntent) bool) missingProtection {
-	key := r.ranges.key
+	key := r.ranges.Key
 	if key == "" {
 		key = "the restriction of clients"
 	}
 	return missingProtection{
-		problem: Problem{Key: key, Message: "cannot be enforced: " + cause, Advice: advice},
-		warning: Notice{Reason: reason, Message: key + " is not enforced: " + cause + "; " + advice},
+		problem: problem.Problem{Key: key, Message: "cannot be enforced: " + cause, Advice: advice},
+		warning: problem.Notice{Reason: reason, Message: key + " is not enforced: " + cause + "; " + advice},
 		affects: affects, widens: forAllPorts(r.losesListenerRestriction()), unenforced: true,
 	}
 }
@@ -76,7 +78,7 @@ func (r *resolver) admitPorts() {
 	if len(r.missingProtections) == 0 {
 		return
 	}
-	var refusals problems
+	var refusals problem.Problems
 	refused, widens := map[tree.Key]bool{}, false
 	for _, missing := range lists.Pointers(r.missingProtections) {
 		consented := missing.unenforced && r.config.AllowUnenforcedRanges
@@ -85,21 +87,21 @@ func (r *resolver) admitPorts() {
 			case missing.affects != nil && !missing.affects(p):
 			case !consented && r.wouldWiden(missing, p):
 				widens = true
-				r.problems = append(r.problems, missing.problemWith(r.rangesDespiteWidening(missing)))
+				r.report.Problems = append(r.report.Problems, missing.problemWith(r.rangesDespiteWidening(missing)))
 			case !consented && !r.serves(p):
 				refused[p.key] = true
-				refusals = append(refusals, missing.problemWith(rangesKnown))
+				refusals = append(refusals, missing.problemWith(problem.RangesKnown))
 			default:
-				r.notices = append(r.notices, missing.warning)
+				r.report.Notices = append(r.report.Notices, missing.warning)
 			}
 		}
 	}
 	admitted := lists.Filter(r.ports, func(p portIntent) bool { return !refused[p.key] })
-	if len(admitted) == 0 || len(r.problems) > 0 {
-		r.problems = append(r.problems, refusals...)
+	if len(admitted) == 0 || len(r.report.Problems) > 0 {
+		r.report.Problems = append(r.report.Problems, refusals...)
 	} else if len(refused) > 0 {
 		ports := lists.Filter(lists.Map(r.ports, func(p portIntent) tree.Key { return p.key }), func(key tree.Key) bool { return refused[key] })
-		r.desired.Refusal = &RefusedPortsError{Ports: ports, Err: refusals.join()}
+		r.desired.Refusal = &RefusedPortsError{Ports: ports, Err: refusals.Join()}
 	}
 	if len(admitted) > 0 {
 		r.ports = admitted
@@ -111,11 +113,11 @@ func (r *resolver) admitPorts() {
 
 // rangesDespiteWidening reports whether the source ranges can be applied while a port would get wider. They can if only its
 // encryption is at stake.
-func (r *resolver) rangesDespiteWidening(missing *missingProtection) rangesState {
+func (r *resolver) rangesDespiteWidening(missing *missingProtection) problem.RangesState {
 	if missing.unknownKey || missing.unenforced || r.becomesExternal() {
-		return rangesUnknown
+		return problem.RangesUnknown
 	}
-	return rangesKnown
+	return problem.RangesKnown
 }
 
 // wouldWiden reports whether applying the Service's settings would take a protection from a port that has it now.
@@ -221,11 +223,11 @@ func (r *resolver) checkTLSToMembers() {
 	if conflict == nil {
 		return
 	}
-	key, proxyKey := conflict.annotations.text(tlsToMembers, "").key, conflict.requestedBy[proxyProtocol]
+	key, proxyKey := conflict.annotations.text(setting.TlsToMembers, "").Key, conflict.requestedBy[setting.ProxyProtocol]
 	const advice = "turn one of them off, for the port or for the Service"
 	r.addMissingProtection(missingProtection{
-		problem: Problem{Key: key, Message: "cannot be used together with " + proxyKey + ", which would send requests to the members in plain text", Advice: advice},
-		warning: Notice{Reason: SettingNotSupported, Message: key + " has no effect together with " + proxyKey + ", so the members get requests in plain text; " + advice},
+		problem: problem.Problem{Key: key, Message: "cannot be used together with " + proxyKey + ", which would send requests to the members in plain text", Advice: advice},
+		warning: problem.Notice{Reason: problem.SettingNotSupported, Message: key + " has no effect together with " + proxyKey + ", so the members get requests in plain text; " + advice},
 		affects: (*portIntent).dropsTLSToMembers,
 		widens: func(p *portIntent) bool {
 			switch l := r.actualListener(p.key); {
@@ -234,14 +236,14 @@ func (r *resolver) checkTLSToMembers() {
 			case l != nil && l.Pool != nil:
 				return ptr.Deref(l.Pool.Settings.TLSEnabled, false)
 			default:
-				return r.hadProtection(tlsToMembers)
+				return r.hadProtection(setting.TlsToMembers)
 			}
 		},
 	})
 }
 
 func (p *portIntent) dropsTLSToMembers() bool {
-	return parsesHTTP(p.listenerProtocol) && isProxyProtocol(p.poolProtocol) && p.annotations.text(tlsToMembers, "").value == "true"
+	return parsesHTTP(p.listenerProtocol) && isProxyProtocol(p.poolProtocol) && p.annotations.text(setting.TlsToMembers, "").Value == "true"
 }
 
 // ListenersOfOthers returns the listeners of b that do not belong to the Service.
@@ -254,10 +256,10 @@ func (intent Intent) ListenersOfOthers(b *tree.Balancer) []tree.Listener {
 func (in Input) AsNewService(shared bool) Input {
 	in.Service, in.Settings, in.actual = in.Service.DeepCopy(), "", tree.Actual{}
 	in.Service.Status = v1.ServiceStatus{}
-	delete(in.Service.Annotations, LoadBalancerAddress)
-	delete(in.Service.Annotations, LoadBalancerSettings)
+	delete(in.Service.Annotations, setting.LoadBalancerAddress)
+	delete(in.Service.Annotations, setting.LoadBalancerSettings)
 	if !shared {
-		delete(in.Service.Annotations, LoadBalancerID)
+		delete(in.Service.Annotations, setting.LoadBalancerID)
 	}
 	return in
 }

@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -17,15 +18,15 @@ func listenerProtocolOf(value string) tree.Protocol {
 }
 
 var headerAnnotations = []struct{ name, header string }{
-	{forwardedFor, "X-Forwarded-For"}, {forwardedPort, "X-Forwarded-Port"}, {forwardedProto, "X-Forwarded-Proto"},
+	{setting.ForwardedFor, "X-Forwarded-For"}, {setting.ForwardedPort, "X-Forwarded-Port"}, {setting.ForwardedProto, "X-Forwarded-Proto"},
 }
 
 // layer7Settings holds the annotations that determine the listener and pool protocols of a TCP port.
 type layer7Settings struct {
-	explicitProtocol setting[string]
-	cert             setting[string]
-	proxy            setting[string]
-	headers          []setting[string] // each value is the name of a header to insert
+	explicitProtocol setting.Value[string]
+	cert             setting.Value[string]
+	proxy            setting.Value[string]
+	headers          []setting.Value[string] // each value is the name of a header to insert
 }
 
 // chooseProtocols sets the port's listener and pool protocols. For a TCP port, the first matching row applies:
@@ -41,18 +42,18 @@ type layer7Settings struct {
 func (p *portIntent) chooseProtocols(s annotationScope, conf config.LoadBalancer) {
 	transport := cmp.Or(tree.Protocol(p.port.Protocol), tree.TCP)
 	var app tree.Protocol
-	if s.boolean(useAppProtocol, conf.UseAppProtocol).value {
+	if s.boolean(setting.UseAppProtocol, conf.UseAppProtocol).Value {
 		app = appProtocols[strings.ToLower(ptr.Deref(p.port.AppProtocol, ""))]
 	}
 	requested := s.readLayer7Settings(conf)
-	if requested.cert.value != "" {
+	if requested.cert.Value != "" {
 		// If there is a certificate, use-app-protocol determines which ports terminate TLS. Skipping an invalid value
 		// could turn TLS on or off for the wrong port, so reject the Service instead.
-		s.blockingKeys = append(s.blockingKeys, Prefix+useAppProtocol)
+		s.blockingKeys = append(s.blockingKeys, setting.Prefix+setting.UseAppProtocol)
 	}
-	if requested.explicitProtocol.value != "" && listenerProtocolOf(requested.explicitProtocol.value).Transport() != transport {
-		s.reject(requested.explicitProtocol.key, requested.explicitProtocol.value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
-		requested.explicitProtocol.value = ""
+	if requested.explicitProtocol.Value != "" && listenerProtocolOf(requested.explicitProtocol.Value).Transport() != transport {
+		s.Reject(requested.explicitProtocol.Key, requested.explicitProtocol.Value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
+		requested.explicitProtocol.Value = ""
 	}
 	p.listenerProtocol, p.poolProtocol = transport, transport
 	if transport != tree.TCP {
@@ -60,31 +61,31 @@ func (p *portIntent) chooseProtocols(s annotationScope, conf config.LoadBalancer
 		return
 	}
 	p.listenerProtocol = requested.chooseListenerProtocol(app)
-	p.hasExplicitProtocol = requested.explicitProtocol.value != "" || app != ""
+	p.hasExplicitProtocol = requested.explicitProtocol.Value != "" || app != ""
 	p.poolProtocol = defaultPoolProtocol(p.listenerProtocol)
 	if parsesHTTP(p.listenerProtocol) {
 		p.setInsertedHeaders(s, requested)
 	} else {
 		s.rejectPerPortLayer7Settings(layer7Settings{headers: requested.headers}, "needs a listener that parses HTTP")
 	}
-	switch requested.proxy.value {
+	switch requested.proxy.Value {
 	case "true", "v1":
-		p.poolProtocol, p.requestedBy[proxyProtocol] = tree.Proxy, requested.proxy.key
+		p.poolProtocol, p.requestedBy[setting.ProxyProtocol] = tree.Proxy, requested.proxy.Key
 	case "v2":
-		p.poolProtocol, p.requestedBy[proxyProtocol] = tree.ProxyV2, requested.proxy.key
+		p.poolProtocol, p.requestedBy[setting.ProxyProtocol] = tree.ProxyV2, requested.proxy.Key
 	}
 	p.readTLSToMembers(s)
 }
 
 func (s annotationScope) readLayer7Settings(conf config.LoadBalancer) layer7Settings {
 	requested := layer7Settings{
-		explicitProtocol: s.enum(protocol, ""),
+		explicitProtocol: s.enum(setting.Protocol, ""),
 		cert:             s.readCertificateSettings(conf).secretsOrDefaultRef(),
-		proxy:            s.enum(proxyProtocol, "false"),
+		proxy:            s.enum(setting.ProxyProtocol, "false"),
 	}
 	for _, h := range headerAnnotations {
-		if on := s.boolean(h.name, false); on.value {
-			requested.headers = append(requested.headers, setting[string]{h.header, on.key, on.perPort})
+		if on := s.boolean(h.name, false); on.Value {
+			requested.headers = append(requested.headers, setting.Value[string]{h.header, on.Key, on.PerPort})
 		}
 	}
 	return requested
@@ -93,15 +94,15 @@ func (s annotationScope) readLayer7Settings(conf config.LoadBalancer) layer7Sett
 // chooseListenerProtocol returns the listener protocol of a TCP port; app is the one derived from appProtocol, or "".
 func (l layer7Settings) chooseListenerProtocol(app tree.Protocol) tree.Protocol {
 	switch {
-	case l.explicitProtocol.value != "":
-		return listenerProtocolOf(l.explicitProtocol.value)
-	case l.cert.value != "" && (l.cert.perPort || app == tree.HTTPS):
+	case l.explicitProtocol.Value != "":
+		return listenerProtocolOf(l.explicitProtocol.Value)
+	case l.cert.Value != "" && (l.cert.PerPort || app == tree.HTTPS):
 		return tree.TerminatedHTTPS
-	case l.cert.value == "" && slices.ContainsFunc(l.headers, func(h setting[string]) bool { return h.perPort }):
+	case l.cert.Value == "" && slices.ContainsFunc(l.headers, func(h setting.Value[string]) bool { return h.PerPort }):
 		return tree.HTTP
 	case app != "":
 		return app
-	case l.cert.value != "":
+	case l.cert.Value != "":
 		return tree.TerminatedHTTPS
 	case len(l.headers) > 0:
 		return tree.HTTP
@@ -122,13 +123,13 @@ var appProtocols = map[string]tree.Protocol{
 func (p *portIntent) setInsertedHeaders(s annotationScope, requested layer7Settings) {
 	p.settings.InsertHeaders = map[string]string{}
 	for _, h := range requested.headers {
-		p.settings.InsertHeaders[h.value] = "true"
-		p.requestedBy[forwardedFor] = h.key
-		if requested.proxy.value != "false" { // headers conflict with the PROXY protocol, and the user may intend either
+		p.settings.InsertHeaders[h.Value] = "true"
+		p.requestedBy[setting.ForwardedFor] = h.Key
+		if requested.proxy.Value != "false" { // headers conflict with the PROXY protocol, and the user may intend either
 			const advice = "turn one of them off, for the port or for the Service"
-			s.rejectConflictingValue(h.key, "true", "cannot be used together with "+requested.proxy.key, advice)
+			s.rejectConflictingValue(h.Key, "true", "cannot be used together with "+requested.proxy.Key, advice)
 			if s.hasIngress {
-				s.reject(requested.proxy.key, requested.proxy.value, "cannot be used together with "+h.key, advice)
+				s.Reject(requested.proxy.Key, requested.proxy.Value, "cannot be used together with "+h.Key, advice)
 			}
 		}
 	}
@@ -140,26 +141,26 @@ func (p *portIntent) setInsertedHeaders(s annotationScope, requested layer7Setti
 func (s annotationScope) rejectPerPortLayer7Settings(requested layer7Settings, message string) {
 	const advice = "remove it, or set it for another port"
 	for _, h := range requested.headers {
-		if h.perPort {
-			s.rejectConflictingValue(h.key, "true", message, advice)
+		if h.PerPort {
+			s.rejectConflictingValue(h.Key, "true", message, advice)
 		}
 	}
-	if requested.cert.perPort && requested.cert.value != "" {
-		s.reject(requested.cert.key, requested.cert.value, message, advice)
+	if requested.cert.PerPort && requested.cert.Value != "" {
+		s.Reject(requested.cert.Key, requested.cert.Value, message, advice)
 	}
-	if requested.proxy.perPort && requested.proxy.value != "false" {
-		s.rejectConflictingValue(requested.proxy.key, requested.proxy.value, message, advice)
+	if requested.proxy.PerPort && requested.proxy.Value != "false" {
+		s.rejectConflictingValue(requested.proxy.Key, requested.proxy.Value, message, advice)
 	}
 }
 
 func (p *portIntent) readTLSToMembers(s annotationScope) {
-	on := s.boolean(tlsToMembers, false)
+	on := s.boolean(setting.TlsToMembers, false)
 	if p.poolProtocol == tree.HTTP {
-		p.tlsToMembers = &on.value
-		if on.value {
-			p.requestedBy[tlsToMembers] = on.key
+		p.tlsToMembers = &on.Value
+		if on.Value {
+			p.requestedBy[setting.TlsToMembers] = on.Key
 		}
-	} else if on.perPort && on.value {
-		s.reject(on.key, "true", "is only for ports that are http or terminated-https", "set the port's protocol, or remove it")
+	} else if on.PerPort && on.Value {
+		s.Reject(on.Key, "true", "is only for ports that are http or terminated-https", "set the port's protocol, or remove it")
 	}
 }

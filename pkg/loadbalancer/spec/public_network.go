@@ -7,6 +7,7 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
 )
 
 // Some clouds offer public addresses on a shared network without router:external. A load balancer on such a network is
@@ -17,38 +18,15 @@ import (
 // to select the safer of two actions. It must not use the guess to set a Service's status condition to False, hide an
 // error, or change a published address.
 
-// isSharedPublicSubnet reports whether a subnet is shared with the project and has public addresses, but is not
-// external.
-func (f Facts) isSharedPublicSubnet(subnetID string) bool {
-	s := f.subnet(subnetID)
-	return s != nil && s.SharedPublic && !f.isExternalNetwork(s.NetworkID)
-}
-
-// isSharedPublicNetwork reports whether the network has a subnet for which isSharedPublicSubnet is true.
-func (f Facts) isSharedPublicNetwork(networkID string) bool {
-	return slices.ContainsFunc(f.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == networkID && f.isSharedPublicSubnet(s.ID) })
-}
-
-// publicNetworks returns the external networks, and an entry for each shared subnet with public addresses.
-func (f Facts) publicNetworks() []neutron.Network {
-	all := slices.DeleteFunc(slices.Clone(f.ExternalNetworks), func(n neutron.Network) bool { return !n.External })
-	for _, s := range f.Subnets {
-		if s.SharedPublic && !f.isExternalNetwork(s.NetworkID) {
-			all = append(all, neutron.Network{ID: s.NetworkID, SubnetIDs: []string{s.ID}})
-		}
-	}
-	return all
-}
-
-// requestsSharedPublicNetwork reports whether the subnet is a shared public subnet (see isSharedPublicSubnet) and the
+// requestsSharedPublicNetwork reports whether the subnet is a shared public subnet (see IsSharedPublicSubnet) and the
 // Service requests its public address from that subnet's network. The Service can do so by specifying the network as
 // its floating network, or by requesting an address in it.
-func (i floatingIntent) requestsSharedPublicNetwork(f Facts, subnetID string) bool {
-	if !f.isSharedPublicSubnet(subnetID) {
+func (i floatingIntent) requestsSharedPublicNetwork(f facts.Facts, subnetID string) bool {
+	if !f.IsSharedPublicSubnet(subnetID) {
 		return false
 	}
-	network := f.subnet(subnetID).NetworkID
-	return i.network.value == network || slices.ContainsFunc(f.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == network && s.Contains(i.address.value) })
+	network := f.Subnet(subnetID).NetworkID
+	return i.network.Value == network || slices.ContainsFunc(f.Subnets, func(s neutron.Subnet) bool { return s.NetworkID == network && s.Contains(i.address.Value) })
 }
 
 // vipMayBePublic reports whether the IPv4 VIP is on a shared subnet with public addresses. If the subnets cannot be
@@ -57,7 +35,7 @@ func (r *resolver) vipMayBePublic() bool {
 	if b := r.facts.Balancer; b != nil && len(r.facts.Subnets) == 0 {
 		return neutron.PublicIPv4(neutron.ParseRange(b.Public().Address))
 	}
-	return r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
+	return r.facts.IsSharedPublicSubnet(r.ipv4VIPSubnet())
 }
 
 // keepsPublishedVIP reports whether an external Service keeps its VIP as its public address, instead of getting a
@@ -77,7 +55,7 @@ func (r *resolver) keepsPublishedVIP() bool {
 func (r *resolver) explicitlyRequestsFloatingIP() bool {
 	last, now := r.lastApplied.FloatingIPRequest, r.floatingIPRequest()
 	requestsOtherNetwork := last.HasValue() && !last.Is(now) && now != stored.AnyNetwork
-	return r.floating.address.value != "" || last.Is(stored.NoFloatingIP) || requestsOtherNetwork
+	return r.floating.address.Value != "" || last.Is(stored.NoFloatingIP) || requestsOtherNetwork
 }
 
 // floatingIPRequest returns whether the Service requests no floating IP, a floating IP from a specific network, or any
@@ -86,8 +64,8 @@ func (intent *Intent) floatingIPRequest() stored.FloatingIPRequest {
 	switch network := intent.floating.network; {
 	case intent.internal:
 		return stored.NoFloatingIP
-	case network.key != "" && network.value != "":
-		return stored.FloatingIPRequest(network.value)
+	case network.Key != "" && network.Value != "":
+		return stored.FloatingIPRequest(network.Value)
 	default:
 		return stored.AnyNetwork
 	}

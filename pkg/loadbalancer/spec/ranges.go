@@ -9,29 +9,32 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/access"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // rangesIntent holds the sorted source ranges of a Service. An empty list allows all clients.
-type rangesIntent setting[[]netip.Prefix]
+type rangesIntent setting.Value[[]netip.Prefix]
 
 const sourceRangesField = "spec.loadBalancerSourceRanges"
 
 func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
-	annotated := s.cidrs(sourceRanges)
+	annotated := s.cidrs(setting.SourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
 		return rangesIntent(annotated)
 	}
-	prefixes, err := parsePrefixes(service.Spec.LoadBalancerSourceRanges)
+	prefixes, err := ips.ParsePrefixes(service.Spec.LoadBalancerSourceRanges)
 	if err != nil {
-		s.reject(sourceRangesField, "", err.Error(), "use address/length, such as 192.0.2.0/24")
+		s.Reject(sourceRangesField, "", err.Error(), "use address/length, such as 192.0.2.0/24")
 	}
-	return rangesIntent{value: prefixes, key: sourceRangesField}
+	return rangesIntent{Value: prefixes, Key: sourceRangesField}
 }
 
 // rangesFromAllowedCIDRs converts the allowed CIDRs of a listener to source ranges.
 func rangesFromAllowedCIDRs(cidrs []string) rangesIntent {
-	return rangesIntent{value: access.Listed(cidrs)}
+	return rangesIntent{Value: access.Listed(cidrs)}
 }
 
 // currentClients returns the clients that the port's listener or, with ovn, the controller's own security group rules
@@ -61,13 +64,15 @@ func (r *resolver) managedRules() access.Groups {
 
 // clients returns the clients that the source ranges admit.
 func (i rangesIntent) clients() access.Clients {
-	if len(i.value) == 0 {
+	if len(i.Value) == 0 {
 		return access.All()
 	}
-	return i.value
+	return i.Value
 }
 
-func hasIPv6Internet(clients access.Clients) bool { return slices.ContainsFunc(clients, IPv6Internet) }
+func hasIPv6Internet(clients access.Clients) bool {
+	return slices.ContainsFunc(clients, ips.IPv6Internet)
+}
 
 // blocksSomeClients reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone
 // blocks all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
@@ -87,7 +92,7 @@ func (i rangesIntent) prefixesForFamilies(families ...v1.IPFamily) []netip.Prefi
 // internal subnets and the cluster's pods. ok is false if the cloud cannot enforce this.
 //
 // f must contain Subnets, ExternalNetworks and UsableNetworks.
-func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
+func (intent Intent) Confined(f facts.Facts) (confined Intent, ok bool) {
 	r := intent.newResolver(f)
 	r.resolveBalancer()
 	byListeners := r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPSecurityGroups()
@@ -95,7 +100,7 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 		return intent, false
 	}
 	internal := r.internalClientRanges(v1.IPv4Protocol)
-	external := f.externalSubnetCIDRs()
+	external := f.ExternalSubnetCIDRs()
 	private := func(p netip.Prefix) bool { return neutron.Private(p) && !slices.ContainsFunc(external, p.Overlaps) }
 	var allowed []netip.Prefix
 	for _, requested := range intent.ranges.prefixesForFamilies(v1.IPv4Protocol) {
@@ -109,7 +114,7 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // matches no client, whereas an empty list would allow all
 	}
 	allowed = append(allowed, intent.ranges.prefixesForFamilies(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
-	intent.ranges.value = sortPrefixes(allowed)
+	intent.ranges.Value = ips.SortPrefixes(allowed)
 	intent.internalBehindFloatingIP = true
 	if byListeners {
 		return intent, r.findAmphoraAccessLeak().cause == ""

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -17,7 +18,7 @@ func (r *resolver) desiredAllowedCIDRs() []string {
 	case r.caps.Has(tree.AllowedCIDRs):
 		ranges := r.ranges.prefixesForFamilies(r.vipFamilies...)
 		if len(ranges) == 0 {
-			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners keep their current allowed CIDRs", "add a range in an IP family of the load balancer")
+			r.report.Reject(r.ranges.Key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners keep their current allowed CIDRs", "add a range in an IP family of the load balancer")
 		}
 		return lists.Map(ranges, netip.Prefix.String)
 	}
@@ -33,7 +34,7 @@ func (r *resolver) needsEmptyAllowedCIDRs(ranges rangesIntent) bool {
 		return false
 	}
 	return r.facts.Balancer == nil || !slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {
-		prefixes, _ := parsePrefixes(l.Settings.AllowedCIDRs) // Octavia has validated them
+		prefixes, _ := ips.ParsePrefixes(l.Settings.AllowedCIDRs) // Octavia has validated them
 		return len(lists.Unique(lists.Map(prefixes, func(p netip.Prefix) int { return p.Addr().BitLen() }))) > 1
 	})
 }

@@ -18,6 +18,8 @@ import (
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/internal/subset"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -110,13 +112,13 @@ func (r *resolver) losesListenerRestriction() bool {
 
 // checkSourceRangesEnforced checks that the cloud enforces the source ranges. If that is uncertain, it only warns.
 func (r *resolver) checkSourceRangesEnforced() {
-	key := r.ranges.key
+	key := r.ranges.Key
 	if key == "" || !r.ranges.blocksSomeClients(r.vipFamilies...) {
 		return
 	}
-	reason, advice := SourceRangesNotEnforced, "open the NodePorts only in the managed security groups, or use another provider with lb-provider"
+	reason, advice := problem.SourceRangesNotEnforced, "open the NodePorts only in the managed security groups, or use another provider with lb-provider"
 	if !r.caps.Has(tree.AllowedCIDRs) && !r.managedGroupEnforcesRanges() {
-		reason, advice = SettingNotSupported, "remove it, or choose another provider with lb-provider"
+		reason, advice = problem.SettingNotSupported, "remove it, or choose another provider with lb-provider"
 	}
 	if r.caps.Provider == tree.OVN && !r.managedGroupEnforcesRanges() {
 		advice = "set manage-security-groups=true in cloud.conf, or choose another provider with lb-provider"
@@ -132,7 +134,7 @@ func (r *resolver) checkSourceRangesEnforced() {
 	case found.cause == "":
 		r.warnIfFamilyHasNoRanges()
 	case !found.certain:
-		r.addAdvice(reason, "%s may not be enforced: %s", key, found.cause)
+		r.report.Advise(reason, "%s may not be enforced: %s", key, found.cause)
 	default:
 		missing := r.unenforcedRestriction(reason, found.cause, advice, func(p *portIntent) bool {
 			return r.findSourceRangeLeak([]portIntent{*p}).certain
@@ -163,7 +165,7 @@ func (r *resolver) findSourceRangeLeak(ports []portIntent) (found accessLeak) {
 func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []portIntent) accessLeak {
 	switch {
 	case r.caps.Provider != tree.OVN:
-		return accessLeak{cause: "it needs Octavia 2.12, but this is " + r.describeOctavia(), certain: true, public: true}
+		return accessLeak{cause: "it needs Octavia 2.12, but this is " + problem.DescribeOctavia(r.caps), certain: true, public: true}
 	case !r.managedGroupEnforcesRanges():
 		return accessLeak{cause: "the provider ovn cannot restrict clients, and manage-security-groups is disabled", certain: true, public: true}
 	}
@@ -193,7 +195,7 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []port
 // In the last two cases, the source ranges suggest that the user accepts these clients anyway.
 func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
 	if !r.isPubliclyReachable(family) {
-		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.prefixesForFamilies(family)) })
+		allPrivate := !slices.ContainsFunc(ips.PrefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.prefixesForFamilies(family)) })
 		return accessLeak{cause: found.cause, host: found.host, certain: found.certain && !allPrivate && !r.allowsAllOnlyInOtherFamily(family)}
 	}
 	if r.allowsAllOnlyInOtherFamily(family) {
@@ -205,7 +207,7 @@ func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) acce
 // allowsAllOnlyInOtherFamily reports whether an external, dual-stack Service has no source range of the given IP family,
 // but allows all clients of the other family. An example is IPv6 if the only range is 0.0.0.0/0.
 func (r *resolver) allowsAllOnlyInOtherFamily(family v1.IPFamily) bool {
-	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.blocksSomeClients(otherFamily(family))
+	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.blocksSomeClients(ips.OtherFamily(family))
 	return !r.internal && len(r.ranges.prefixesForFamilies(family)) == 0 && otherIsOpen
 }
 
@@ -215,7 +217,7 @@ func (r *resolver) isPubliclyReachable(family v1.IPFamily) bool {
 		return r.mayHaveGlobalVIP()
 	}
 	routed := func(vip tree.VIP) bool {
-		subnet := r.facts.subnet(vip.SubnetID)
+		subnet := r.facts.Subnet(vip.SubnetID)
 		return subnet != nil && !subnet.IPv6 && !neutron.Unrouted(neutron.ParseRange(subnet.CIDR))
 	}
 	return !r.internal || r.internalBehindFloatingIP || slices.ContainsFunc(r.desired.Balancer.VIPs(), routed)
@@ -236,7 +238,7 @@ func (r *resolver) warnIfFamilyHasNoRanges() {
 	for _, family := range r.families {
 		published := len(r.vipFamilies) > 1 && slices.Contains(r.vipFamilies, family)
 		if published && len(r.ranges.prefixesForFamilies(family)) == 0 {
-			r.warn(AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.key, family, family, access.AnyAddress[family])
+			r.report.Warn(problem.AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.Key, family, family, access.AnyAddress[family])
 		}
 	}
 }

@@ -9,24 +9,9 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
-
-func prefixesOfFamily(all []netip.Prefix, family v1.IPFamily) []netip.Prefix {
-	return lists.Filter(all, func(p netip.Prefix) bool { return p.IsValid() && familyOf(p.Addr()) == family })
-}
-
-func cidrsOf(subnets []neutron.Subnet) []netip.Prefix {
-	return lists.Map(subnets, func(s neutron.Subnet) netip.Prefix { return neutron.ParseRange(s.CIDR) })
-}
-
-func (f Facts) isExternalNetwork(id string) bool {
-	return slices.ContainsFunc(f.ExternalNetworks, func(n neutron.Network) bool { return n.External && n.ID == id })
-}
-
-func (f Facts) externalSubnetCIDRs() []netip.Prefix {
-	return cidrsOf(lists.Filter(f.Subnets, func(s neutron.Subnet) bool { return f.isExternalNetwork(s.NetworkID) }))
-}
 
 // internalClientRanges returns the CIDRs of the clients within the project: its non-external subnets and the pods.
 // Subnets of other projects, which admin credentials also list, count only if the load balancer or its members use
@@ -36,9 +21,9 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 	if b := r.facts.Balancer; b != nil {
 		networks.Insert(b.VIP.NetworkID)
 	}
-	internal := cidrsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool {
+	internal := ips.CIDRsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool {
 		used := networks.Has(s.NetworkID) || s.ID == r.vip.memberSubnet
-		return used && !r.facts.isExternalNetwork(s.NetworkID)
+		return used && !r.facts.IsExternalNetwork(s.NetworkID)
 	}))
 	internal = append(internal, r.internalClusterCIDRs()...)
 	// If pod addresses are routed, pods connect from their own addresses, so the nodes' pod CIDRs count as internal.
@@ -47,7 +32,7 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 	if routed && r.caps.Provider != tree.OVN {
 		internal = append(internal, r.podRangesOutsideClusterCIDR()...)
 	}
-	return prefixesOfFamily(internal, family)
+	return ips.PrefixesOfFamily(internal, family)
 }
 
 // internalClientsWithVIPAndNodes returns internalClientRanges with the subnets of the VIP and of the nodes, which count
@@ -58,18 +43,18 @@ func (r *resolver) internalClientsWithVIPAndNodes(family v1.IPFamily, wasRestric
 		hasNode := slices.ContainsFunc(r.allNodes, func(n node) bool { return s.Contains(n.preferredAddress(family, nil)) })
 		return s.ID == r.desiredVIPSubnetID(family) || hasNode || s.IPv6 && r.subnetHasNodeAddress(s)
 	}
-	internal := append(r.internalClientRanges(family), cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...)
+	internal := append(r.internalClientRanges(family), ips.CIDRsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...)
 	if r.facts.UsableNetworks == nil && wasRestricted {
 		internal = append(internal, r.currentlyAllowedSubnets()...) // a failure to list the networks must not lock out clients
 	}
-	return prefixesOfFamily(internal, family)
+	return ips.PrefixesOfFamily(internal, family)
 }
 
 // internalClusterCIDRs returns the CIDRs of --cluster-cidr that can be treated as internal clients. Private CIDRs always
 // qualify. Other CIDRs are omitted if they cover the internet or overlap an external subnet.
 func (r *resolver) internalClusterCIDRs() []netip.Prefix {
 	return lists.Filter(lists.Map(r.clusterCIDRs, netip.Prefix.Masked), func(p netip.Prefix) bool {
-		outside := p.Bits() == 0 || IPv6Internet(p) || slices.ContainsFunc(r.facts.externalSubnetCIDRs(), p.Overlaps)
+		outside := p.Bits() == 0 || ips.IPv6Internet(p) || slices.ContainsFunc(r.facts.ExternalSubnetCIDRs(), p.Overlaps)
 		return neutron.Private(p) || !outside
 	})
 }
@@ -86,7 +71,7 @@ func (r *resolver) podRangesOutsideClusterCIDR() []netip.Prefix {
 			}
 		}
 	}
-	for _, p := range sortPrefixes(stray) {
+	for _, p := range ips.SortPrefixes(stray) {
 		for len(merged) > 0 && p.Bits() > 1 {
 			parent := netip.PrefixFrom(p.Addr(), p.Bits()-1).Masked()
 			if last := merged[len(merged)-1]; last == p || last != netip.PrefixFrom(parent.Addr(), p.Bits()) {
@@ -102,7 +87,7 @@ func (r *resolver) podRangesOutsideClusterCIDR() []netip.Prefix {
 
 // clusterAddresses returns the address ranges of the cluster's nodes and pods. resolveBackends must have run.
 func (r *resolver) clusterAddresses() *neutron.Inside {
-	in := &neutron.Inside{ClusterCIDRs: r.internalClusterCIDRs(), Pods: r.podRangesOutsideClusterCIDR(), CloudSubnets: cidrsOf(r.facts.Subnets)}
+	in := &neutron.Inside{ClusterCIDRs: r.internalClusterCIDRs(), Pods: r.podRangesOutsideClusterCIDR(), CloudSubnets: ips.CIDRsOf(r.facts.Subnets)}
 	subnets := sets.New[string]()
 	for _, m := range r.backends {
 		subnets.Insert(m.subnet)
@@ -110,6 +95,6 @@ func (r *resolver) clusterAddresses() *neutron.Inside {
 			in.AddPairs(m.port)
 		}
 	}
-	in.Subnets = cidrsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return subnets.Has(s.ID) || r.subnetHasNodeAddress(s) }))
+	in.Subnets = ips.CIDRsOf(lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool { return subnets.Has(s.ID) || r.subnetHasNodeAddress(s) }))
 	return in
 }

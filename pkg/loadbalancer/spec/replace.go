@@ -9,11 +9,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // Replace is the annotation that requests a replacement of the load balancer.
-var Replace = Prefix + replace
+var Replace = setting.Prefix + setting.Replace
 
 // Request returns a digest of the Replace annotation's value, or "" if it is unset. Each new value is a new request to
 // replace the load balancer.
@@ -31,7 +32,7 @@ func requestDigest(value string) string {
 
 // HasOpenRequest reports whether the user's request to replace load balancer b has yet to be carried out.
 func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
-	request := requestDigest(intent.annotations.lookUpRawAnnotation(replace).value)
+	request := requestDigest(intent.annotations.lookUpRawAnnotation(setting.Replace).Value)
 	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
 }
 
@@ -57,8 +58,8 @@ func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
 
 // Like returns a copy of the intent that creates a load balancer with the provider, flavor and availability zone of b.
 func (intent Intent) Like(b *tree.Balancer) Intent {
-	intent.creation.provider.value = b.Provider
-	intent.creation.flavor.value = b.FlavorID
-	intent.creation.zone.value = b.AvailabilityZone
+	intent.creation.provider.Value = b.Provider
+	intent.creation.flavor.Value = b.FlavorID
+	intent.creation.zone.Value = b.AvailabilityZone
 	return intent
 }

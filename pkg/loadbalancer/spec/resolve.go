@@ -2,7 +2,6 @@ package spec
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,14 +12,17 @@ import (
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/access"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // resolver computes the desired state of a Service from its parsed settings (Intent) and the cloud's state (Facts).
 type resolver struct {
 	Intent
-	problems
-	facts        Facts
+	facts        facts.Facts
 	caps         tree.Capabilities
 	balancerName string
 	// vipFamilies are the IP families of the load balancer's addresses.
@@ -50,7 +52,7 @@ type resolver struct {
 // restrict access and update members (see plan.Essentials).
 //
 // Resolve does not set Desired.Shared; the caller must do that.
-func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
+func (intent Intent) Resolve(f facts.Facts) (tree.Desired, []problem.Notice, error) {
 	r := intent.withUpdatedManualSettings(f).withoutIPv6IfExposed(f).newResolver(f)
 	r.checkManualSettings()
 	r.resolveBalancer()
@@ -77,13 +79,13 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.blockCreationIfPlacementInvalid()
 	r.checkRestrictions()
 	r.resolveSecurityGroup()
-	if slices.Contains(r.problems, noNodesProblem) {
-		r.notices = nil // the warnings are unreliable while the VIP's subnet is unknown
+	if slices.Contains(r.report.Problems, noNodesProblem) {
+		r.report.Notices = nil // the warnings are unreliable while the VIP's subnet is unknown
 	}
-	slices.SortFunc(r.notices, func(a, b Notice) int {
+	slices.SortFunc(r.report.Notices, func(a, b problem.Notice) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
 	})
-	return r.desired, slices.Compact(r.notices), r.join()
+	return r.desired, slices.Compact(r.report.Notices), r.report.Join()
 }
 
 // DesiredForDeletion returns the desired state of a Service that is deleted or no longer of type LoadBalancer. The
@@ -104,10 +106,10 @@ func DesiredForDeletion(in Input) tree.Desired {
 	}
 }
 
-func (intent Intent) newResolver(f Facts) *resolver {
+func (intent Intent) newResolver(f facts.Facts) *resolver {
 	r := &resolver{Intent: intent, facts: f, balancerName: intent.cluster.BalancerName(intent.service)}
-	r.notices = slices.Clone(intent.notices)
-	r.caps = tree.Capabilities{Version: f.Version, Provider: intent.creation.provider.value}
+	r.report.Notices = slices.Clone(intent.report.Notices)
+	r.caps = tree.Capabilities{Version: f.Version, Provider: intent.creation.provider.Value}
 	if f.Balancer != nil && f.Balancer.Provider != "" {
 		r.caps.Provider = f.Balancer.Provider
 	}
@@ -132,7 +134,7 @@ func (r *resolver) resolveBalancer() {
 		b.Tags = append([]string{r.cluster.Tag(), r.balancerName}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.warnIfTagIsSkipped)...)
 		slices.Sort(b.Tags)
 	} else if len(r.creation.tags) > 0 {
-		r.warnUnsupported(tags, Prefix+tags)
+		r.report.WarnUnsupported(r.caps, setting.Tags, setting.Prefix+setting.Tags)
 	}
 	if r.facts.Balancer != nil {
 		r.copyImmutableSettings(r.facts.Balancer)
@@ -144,14 +146,14 @@ func (r *resolver) resolveBalancer() {
 	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() {
 		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
 	}
-	b.Provider = r.creation.provider.value
-	if b.FlavorID = r.creation.flavor.value; b.FlavorID != "" && !r.caps.Has(tree.Flavors) {
+	b.Provider = r.creation.provider.Value
+	if b.FlavorID = r.creation.flavor.Value; b.FlavorID != "" && !r.caps.Has(tree.Flavors) {
 		b.FlavorID = ""
-		r.warnUnsupported(flavorID, r.creation.flavor.key)
+		r.report.WarnUnsupported(r.caps, setting.FlavorID, r.creation.flavor.Key)
 	}
-	if b.AvailabilityZone = r.creation.zone.value; b.AvailabilityZone != "" && !r.caps.Has(tree.AvailabilityZones) {
+	if b.AvailabilityZone = r.creation.zone.Value; b.AvailabilityZone != "" && !r.caps.Has(tree.AvailabilityZones) {
 		b.AvailabilityZone = ""
-		r.warnUnsupported(zone, cmp.Or(r.creation.zone.key, "[LoadBalancer] "+zone))
+		r.report.WarnUnsupported(r.caps, setting.Zone, cmp.Or(r.creation.zone.Key, "[LoadBalancer] "+setting.Zone))
 	}
 	r.resolveNewVIPs()
 }
@@ -162,7 +164,7 @@ func (r *resolver) warnIfTagIsSkipped(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
 	}
-	r.addAdvice(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedTagPrefix)
+	r.report.Advise(problem.SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", setting.Prefix+setting.Tags, text.Short(tag), reservedTagPrefix)
 	return true
 }
 
@@ -173,26 +175,26 @@ func (r *resolver) resolveVIPSecurityGroups() {
 	groups := r.creation.vipGroups
 	if r.facts.Shared {
 		isMissing := func(id string) bool { return !slices.Contains(r.facts.Balancer.VIPSecurityGroupIDs, id) }
-		if slices.ContainsFunc(groups.value, isMissing) {
-			r.reject(groups.key, "", "cannot change a load balancer that the Service does not own", "set it on the Service that the load balancer was created for, or remove it")
+		if slices.ContainsFunc(groups.Value, isMissing) {
+			r.report.Reject(groups.Key, "", "cannot change a load balancer that the Service does not own", "set it on the Service that the load balancer was created for, or remove it")
 		}
-		groups = setting[[]string]{}
+		groups = setting.Value[[]string]{}
 	}
-	if groups.key != "" && (r.caps.Has(tree.VIPSecurityGroups) || len(groups.value) > 0) {
-		r.desired.Balancer.VIPSecurityGroupIDs = groups.value
+	if groups.Key != "" && (r.caps.Has(tree.VIPSecurityGroups) || len(groups.Value) > 0) {
+		r.desired.Balancer.VIPSecurityGroupIDs = groups.Value
 	}
-	if len(groups.value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
-		r.rejectUnsupported(vipGroups, groups.key)
+	if len(groups.Value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
+		r.report.RejectUnsupported(r.caps, setting.VipGroups, groups.Key)
 	}
 	if r.hasVIPSecurityGroups() && r.ranges.blocksSomeClients(r.vipFamilies...) {
-		r.reject(r.ranges.key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+vipGroups)
+		r.report.Reject(r.ranges.Key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+setting.VipGroups)
 	}
 }
 
 // hasVIPSecurityGroups reports whether the VIP port has, or will have, user-defined security groups.
 func (r *resolver) hasVIPSecurityGroups() bool {
-	if r.creation.vipGroups.key != "" && !r.facts.Shared {
-		return len(r.creation.vipGroups.value) > 0
+	if r.creation.vipGroups.Key != "" && !r.facts.Shared {
+		return len(r.creation.vipGroups.Value) > 0
 	}
 	return r.facts.Balancer != nil && len(r.facts.Balancer.VIPSecurityGroupIDs) > 0
 }
@@ -209,24 +211,24 @@ func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 	}
 	b.Provider, b.FlavorID, b.AvailabilityZone = actual.Provider, actual.FlavorID, actual.AvailabilityZone
 	desiredVIP := func(vip tree.VIP) tree.VIP {
-		requested := r.vip.addresses[familyOfAddress(vip.Address)].value == vip.Address
+		requested := r.vip.addresses[ips.FamilyOf(vip.Address)].Value == vip.Address
 		return tree.VIP{NetworkID: vip.NetworkID, SubnetID: vip.SubnetID, Address: vip.Address, Kept: vip.Address != "" && !requested}
 	}
 	b.VIP = desiredVIP(actual.VIP)
-	b.VIP.PortID = r.vip.port.value
+	b.VIP.PortID = r.vip.port.Value
 	for _, vip := range actual.AdditionalVIPs {
 		b.AdditionalVIPs = append(b.AdditionalVIPs, desiredVIP(vip))
 	}
 	for _, vip := range actual.VIPs() {
-		if family := familyOfAddress(vip.Address); family != "" && !slices.Contains(r.vipFamilies, family) {
+		if family := ips.FamilyOf(vip.Address); family != "" && !slices.Contains(r.vipFamilies, family) {
 			r.vipFamilies = append(r.vipFamilies, family)
 		}
 	}
 	if len(r.vipFamilies) == 0 {
 		r.vipFamilies = r.families[:1]
 	}
-	if len(r.families) > 1 && len(r.vipFamilies) < 2 && r.canHaveAdditionalVIP(otherFamily(r.vipFamilies[0])) {
-		r.warnAboutMissingIPFamily(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
+	if len(r.families) > 1 && len(r.vipFamilies) < 2 && r.canHaveAdditionalVIP(ips.OtherFamily(r.vipFamilies[0])) {
+		r.warnAboutMissingIPFamily(ips.OtherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
 	}
 }
 
@@ -242,8 +244,8 @@ func (r *resolver) warnAboutImmutableSettings() {
 	if actual.Name != r.balancerName && !ownAfterRename {
 		return
 	}
-	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{provider, r.creation.provider, actual.Provider}) {
-		if p.name != subnetID || !r.satisfiesSubnetSetting(actual) {
+	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{setting.Provider, r.creation.provider, actual.Provider}) {
+		if p.name != setting.SubnetID || !r.satisfiesSubnetSetting(actual) {
 			r.warnIfImmutableSettingChanged(p)
 		}
 	}
@@ -251,41 +253,14 @@ func (r *resolver) warnAboutImmutableSettings() {
 
 func (r *resolver) warnAboutImmutableAddresses(actual *tree.Balancer) {
 	for _, vip := range actual.VIPs() {
-		requested := r.vip.addresses[familyOfAddress(vip.Address)]
-		if requested.value == "" || requested.value == vip.Address {
+		requested := r.vip.addresses[ips.FamilyOf(vip.Address)]
+		if requested.Value == "" || requested.Value == vip.Address {
 			continue
 		}
 		advice := "and is shared; remove the request, or stop sharing"
 		if !r.facts.Shared {
-			advice = r.adviceForImmutableSetting(balancerIP)
+			advice = r.adviceForImmutableSetting(setting.BalancerIP)
 		}
-		r.warn(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", requested.key, requested.value, vip.Address, advice)
+		r.report.Warn(problem.SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", requested.Key, requested.Value, vip.Address, advice)
 	}
-}
-
-// warnUnsupported warns that the optional setting name is unsupported and has no effect. key is the annotation or
-// cloud.conf option that requests the setting. If key is "", nothing requests it, and there is no warning.
-func (r *resolver) warnUnsupported(name, key string) {
-	if key != "" {
-		r.addAdvice(SettingNotSupported, "%s", r.noEffectMessage(name, key))
-	}
-}
-
-func (r *resolver) noEffectMessage(name, key string) string {
-	return fmt.Sprintf("%s has no effect: it needs %s, but this is %s", key, describeRequirement(name), r.describeOctavia())
-}
-
-// rejectUnsupported records a problem for the setting name, which is unsupported and must not be ignored. key is the
-// annotation or cloud.conf option that requests the setting.
-func (r *resolver) rejectUnsupported(name, key string) {
-	r.reject(key, "", fmt.Sprintf("needs %s, but this is %s", describeRequirement(name), r.describeOctavia()), "remove it, or choose another provider with lb-provider")
-}
-
-// describeRequirement describes the API version or provider that an annotation depends on.
-func describeRequirement(name string) string {
-	return strings.NewReplacer("`", "", ", not `ovn`", " and a provider other than ovn", "not `ovn`", "a provider other than ovn").Replace(annotationsByName[name].Needs)
-}
-
-func (r *resolver) describeOctavia() string {
-	return fmt.Sprintf("Octavia %s with the provider %s", r.caps.Version, text.Short(r.caps.Provider))
 }

@@ -14,20 +14,12 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
-
-// Restriction returns the value of the restrict option in cloud.conf that forbids the annotation, or "" if no value
-// does. load-balancer-id is never forbidden, because the controller itself writes that annotation.
-func (a Annotation) Restriction() config.Restriction {
-	switch {
-	case a.Name == tlsContainer, a.Name == sniContainers:
-		return config.RestrictCertificates
-	case a.Kind == UUID && a.Name != balancerID, a.Kind == UUIDs, a.Name == floatSubnet, a.Name == floatSubnetTags, a.Name == zone:
-		return config.RestrictCloudIDs
-	}
-	return ""
-}
 
 // restrictionAdvice tells users the alternative to an annotation that the restrict option of cloud.conf forbids.
 var restrictionAdvice = map[config.Restriction]string{
@@ -41,16 +33,16 @@ func notAllowedMessage(by config.Restriction) string {
 
 // floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option of cloud.conf allows them on a
 // Service that already has a floating IP, because they do not affect that address.
-var floatingSubnetAnnotations = []string{floatSubnetID, floatSubnet, floatSubnetTags}
+var floatingSubnetAnnotations = []string{setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
 
 // splitSettingValues splits a setting's value into items that can be compared with the values in the cloud.
 func splitSettingValues(name, value string) []settingValue {
 	items := []string{strings.TrimSpace(value)}
-	if name == sniContainers || name == vipGroups {
-		items = splitCommas(value)
+	if name == setting.SniContainers || name == setting.VipGroups {
+		items = setting.SplitCommas(value)
 	}
 	return lists.Map(items, func(item string) settingValue {
-		if name == tlsContainer || name == sniContainers {
+		if name == setting.TlsContainer || name == setting.SniContainers {
 			return settingValue{exemptCertificate, item}
 		}
 		id, _ := config.ParseUUID(item)
@@ -61,7 +53,7 @@ func splitSettingValues(name, value string) []settingValue {
 // forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. This includes
 // items that the Service is allowed to keep because it already uses them (see the exemptions type).
 func forbiddenValues(conf *config.LoadBalancer, name, value string) []settingValue {
-	by := annotationsByName[name].Restriction()
+	by := setting.ByName[name].Restriction()
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
 		return nil
 	}
@@ -77,13 +69,13 @@ func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
 // and from the values that are saved in its load-balancer-settings annotation.
 func (intent *Intent) allForbiddenValues() (all []settingValue) {
 	for key, value := range intent.annotations.rawValues {
-		all = append(all, forbiddenValues(&intent.config, annotationName(key), value)...)
+		all = append(all, forbiddenValues(&intent.config, setting.NameOf(key), value)...)
 	}
 	for _, group := range intent.manualSettings.GroupByNameAndValue() {
 		all = append(all, forbiddenValues(&intent.config, group.Name, group.Value)...)
 	}
-	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.vip.subnet.value { // previousVIPSubnet may reuse this subnet
-		all = append(all, forbiddenValues(&intent.config, subnetID, previous)...)
+	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.vip.subnet.Value { // previousVIPSubnet may reuse this subnet
+		all = append(all, forbiddenValues(&intent.config, setting.SubnetID, previous)...)
 	}
 	return all
 }
@@ -96,7 +88,7 @@ func (intent *Intent) allForbiddenValues() (all []settingValue) {
 func (r *resolver) checkRestrictions() {
 	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
 		if ref := lists.First(l.Settings.Refs(), r.forbidsCertificate); ref != nil {
-			r.reject("port "+l.Key().String(), *ref, notAllowedMessage(config.RestrictCertificates), restrictionAdvice[config.RestrictCertificates])
+			r.report.Reject("port "+l.Key().String(), *ref, notAllowedMessage(config.RestrictCertificates), restrictionAdvice[config.RestrictCertificates])
 			l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 		}
 	}
@@ -106,8 +98,8 @@ func (r *resolver) checkRestrictions() {
 		return
 	}
 	for _, name := range floatingSubnetAnnotations {
-		if requested := r.annotations.text(name, ""); len(forbiddenValues(&r.config, name, requested.value)) > 0 {
-			ip.BlockedReason = Problem{Key: requested.key, Value: requested.value, Message: notAllowedMessage(config.RestrictCloudIDs), Advice: restrictionAdvice[config.RestrictCloudIDs]}.Error()
+		if requested := r.annotations.text(name, ""); len(forbiddenValues(&r.config, name, requested.Value)) > 0 {
+			ip.BlockedReason = problem.Problem{Key: requested.Key, Value: requested.Value, Message: notAllowedMessage(config.RestrictCloudIDs), Advice: restrictionAdvice[config.RestrictCloudIDs]}.Error()
 		}
 	}
 }
@@ -118,8 +110,8 @@ func (r *resolver) forbidsCertificate(ref string) bool {
 	if ref == r.config.DefaultTLSContainerRef || tree.IsPendingRef(ref) {
 		return false
 	}
-	isOfSecret := func(c Certificate) bool { return c.Ref == ref }
-	return !r.exemptions.allows(&r.config, tlsContainer, ref) && !slices.ContainsFunc(slices.Collect(maps.Values(r.facts.Certificates)), isOfSecret)
+	isOfSecret := func(c facts.Certificate) bool { return c.Ref == ref }
+	return !r.exemptions.allows(&r.config, setting.TlsContainer, ref) && !slices.ContainsFunc(slices.Collect(maps.Values(r.facts.Certificates)), isOfSecret)
 }
 
 // allowedEndpoints returns the Service's EndpointSlices. With restrict=members in cloud.conf, it omits endpoints whose
@@ -143,7 +135,7 @@ func (intent *Intent) allowedEndpoints(in Input) []*discovery.EndpointSlice {
 		all = append(all, &s)
 	}
 	if len(outside) > 0 {
-		intent.warn(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor node addresses receive no traffic (restrict=members in cloud.conf): %s",
+		intent.report.Warn(problem.EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor node addresses receive no traffic (restrict=members in cloud.conf): %s",
 			text.Short(strings.Join(lists.Unique(outside), ", ")))
 	}
 	return all
@@ -154,7 +146,7 @@ func (intent *Intent) allowedEndpoints(in Input) []*discovery.EndpointSlice {
 func clusterAddressMatcher(in Input) func(address string) bool {
 	nodeAddresses, cidrs := NodeAddresses(in.Nodes, v1.NodeInternalIP, v1.NodeExternalIP), slices.Clone(in.ClusterCIDRs)
 	for _, n := range in.Nodes {
-		if podCIDRs, err := parsePrefixes(n.Spec.PodCIDRs); err == nil {
+		if podCIDRs, err := ips.ParsePrefixes(n.Spec.PodCIDRs); err == nil {
 			cidrs = append(cidrs, podCIDRs...)
 		}
 	}

@@ -14,6 +14,8 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -94,7 +96,7 @@ func storedExemptions(service *v1.Service) sets.Set[settingValue] {
 // HadAddress reports whether the status of a Service proves that the Service has used the address. It ignores the
 // LoadBalancerAddress annotation, which users can write.
 func HadAddress(service *v1.Service, address string) bool {
-	hasAddress := func(i v1.LoadBalancerIngress) bool { return i.IP != "" && canonicalIP(i.IP) == address }
+	hasAddress := func(i v1.LoadBalancerIngress) bool { return i.IP != "" && ips.Canonical(i.IP) == address }
 	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, hasAddress) || storedExemptions(service).Has(settingValue{exemptFloatingIP, address})
 }
 
@@ -118,27 +120,27 @@ func (in Input) valuesInUse() sets.Set[settingValue] {
 			all.Insert(settingValue{name, value})
 		}
 	}
-	add(flavorID, b.FlavorID)
-	add(zone, b.AvailabilityZone)
-	add(networkID, b.VIP.NetworkID)
-	add(portID, b.VIP.PortID)
-	add(vipGroups, b.VIPSecurityGroupIDs...)
+	add(setting.FlavorID, b.FlavorID)
+	add(setting.Zone, b.AvailabilityZone)
+	add(setting.NetworkID, b.VIP.NetworkID)
+	add(setting.PortID, b.VIP.PortID)
+	add(setting.VipGroups, b.VIPSecurityGroupIDs...)
 	for _, vip := range b.VIPs() {
-		add(subnetID, vip.SubnetID)
-		add(additionalSubnetID, vip.SubnetID)
-		add(memberSubnetID, vip.SubnetID)
+		add(setting.SubnetID, vip.SubnetID)
+		add(setting.AdditionalSubnetID, vip.SubnetID)
+		add(setting.MemberSubnetID, vip.SubnetID)
 	}
 	for _, f := range lists.Filter(in.actual.FloatingIPs, b.Behind) {
-		add(floatNetworkID, f.NetworkID)
+		add(setting.FloatNetworkID, f.NetworkID)
 	}
 	for _, l := range listeners {
 		add(exemptCertificate, l.Settings.Refs()...)
 		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
-			add(memberSubnetID, ptr.Deref(m.SubnetID, ""))
+			add(setting.MemberSubnetID, ptr.Deref(m.SubnetID, ""))
 		}
 		for _, row := range lists.Pointers(portSettings()) {
-			if text, ok := row.get(l); ok {
-				add(row.name, text)
+			if text, ok := row.Get(l); ok {
+				add(row.Name, text)
 			}
 		}
 	}

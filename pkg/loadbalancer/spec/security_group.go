@@ -15,6 +15,9 @@ import (
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/internal/subset"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -121,8 +124,8 @@ func (r *resolver) nodeNeutronPorts(families []v1.IPFamily) (members, others []*
 	if r.hasPodMembers() {
 		for _, n := range r.allNodes {
 			for _, address := range n.addresses {
-				if slices.Contains(families, familyOfAddress(address)) {
-					members = append(members, r.facts.findNodeNeutronPort(n, address).port)
+				if slices.Contains(families, ips.FamilyOf(address)) {
+					members = append(members, n.neutronPort(r.facts.PortIndex, address).port)
 				}
 			}
 		}
@@ -141,7 +144,7 @@ func (r *resolver) nodeNeutronPorts(families []v1.IPFamily) (members, others []*
 		}
 	}
 	if unknown = lists.Unique(unknown); len(unknown) > 0 {
-		r.addAdvice(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their addresses do not match exactly one port: %s, …",
+		r.report.Advise(problem.NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their addresses do not match exactly one port: %s, …",
 			len(unknown), len(r.nodes), unknown[0])
 	}
 	return members, others
@@ -153,7 +156,7 @@ func (r *resolver) memberSubnets(family v1.IPFamily) []string {
 	ids, vipSubnetID, pods := sets.New[string](), r.desiredVIPSubnetID(family), r.hasPodMembers()
 	for _, l := range r.desired.Balancer.Listeners {
 		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
-			if id := cmp.Or(ptr.Deref(m.SubnetID, ""), vipSubnetID); !ids.Has(id) && (m.SubnetID != nil || !pods) && familyOfAddress(m.Address) == family {
+			if id := cmp.Or(ptr.Deref(m.SubnetID, ""), vipSubnetID); !ids.Has(id) && (m.SubnetID != nil || !pods) && ips.FamilyOf(m.Address) == family {
 				ids.Insert(id)
 			}
 		}
@@ -174,13 +177,13 @@ func (r *resolver) memberSubnets(family v1.IPFamily) []string {
 func (r *resolver) memberSubnetCIDRs(family v1.IPFamily) []netip.Prefix {
 	var all []netip.Prefix
 	for _, id := range r.memberSubnets(family) {
-		if s := r.facts.subnet(id); s == nil {
-			r.reject(memberSubnetID, id, "is not a subnet visible to the project, so security groups cannot be managed for it", "correct the ID, or set manage-security-groups=false")
+		if s := r.facts.Subnet(id); s == nil {
+			r.report.Reject(setting.MemberSubnetID, id, "is not a subnet visible to the project, so security groups cannot be managed for it", "correct the ID, or set manage-security-groups=false")
 		} else if prefix, err := netip.ParsePrefix(s.CIDR); err == nil {
 			all = append(all, prefix.Masked())
 		}
 	}
-	return sortPrefixes(all)
+	return ips.SortPrefixes(all)
 }
 
 // clientCIDRs returns the sources that the security group must allow if the provider preserves client addresses.
@@ -193,8 +196,8 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	if monitored {
 		all = append(all, subnets...)
 	}
-	cluster := append(prefixesOfFamily(r.internalClusterCIDRs(), family), subnets...)
-	return sortPrefixes(append(all, lists.Filter(cluster, r.shouldAllowUnlistedSource)...))
+	cluster := append(ips.PrefixesOfFamily(r.internalClusterCIDRs(), family), subnets...)
+	return ips.SortPrefixes(append(all, lists.Filter(cluster, r.shouldAllowUnlistedSource)...))
 }
 
 // shouldAllowUnlistedSource reports whether the Service's security group should allow a source that the source ranges do

@@ -8,6 +8,9 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -19,7 +22,7 @@ import (
 // lastApplied parses the load-balancer-settings annotation. The entries that the controller last wrote take precedence,
 // because a user might since have applied a manifest with a missing or outdated annotation.
 func (in Input) lastApplied() stored.Settings {
-	annotated := in.Service.Annotations[LoadBalancerSettings]
+	annotated := in.Service.Annotations[setting.LoadBalancerSettings]
 	if in.Settings == "" || in.Settings == annotated {
 		return stored.Parse(annotated)
 	}
@@ -29,7 +32,7 @@ func (in Input) lastApplied() stored.Settings {
 // storedAnnotationKey converts an annotation key to the key under which the load-balancer-settings annotation records
 // its value.
 func storedAnnotationKey(key string) stored.AnnotationKey {
-	return stored.ParseAnnotationKey(strings.TrimPrefix(key, Prefix))
+	return stored.ParseAnnotationKey(strings.TrimPrefix(key, setting.Prefix))
 }
 
 // wasAppliedAndNotInvalid reports whether the last reconcile applied the annotation, which means that its setting must
@@ -51,7 +54,7 @@ func (s annotationScope) isInLastApplied(name string) bool {
 func (intent *Intent) settingsToRecord(annotations map[string]string) (all stored.Settings) {
 	resettable := map[stored.AnnotationKey]string{}
 	for key, text := range annotations {
-		if needsResetOnRemoval(annotationName(key)) && text != "" {
+		if needsResetOnRemoval(setting.NameOf(key)) && text != "" {
 			resettable[storedAnnotationKey(key)] = text
 		}
 	}
@@ -61,8 +64,8 @@ func (intent *Intent) settingsToRecord(annotations map[string]string) (all store
 	}
 	intent.addedTags.record(&all)
 	intent.recordProtections(&all)
-	if intent.vip.memberSubnetSetting.value != "" {
-		all.MemberSubnetID.Set(intent.vip.memberSubnetSetting.value)
+	if intent.vip.memberSubnetSetting.Value != "" {
+		all.MemberSubnetID.Set(intent.vip.memberSubnetSetting.Value)
 	}
 	if intent.config.ManageSecurityGroups {
 		all.ManageSecurityGroups.Set(stored.On)
@@ -76,14 +79,14 @@ const manageGroupsKey = "manage-security-groups"
 // manage-security-groups was turned off since the last reconcile.
 func (intent *Intent) warnAboutLeftoverSecurityGroup() {
 	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
-		intent.warn(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
+		intent.report.Warn(problem.SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
 			"to remove it earlier, see docs/reference/events.md#securitygroupstays", manageGroupsKey, owner.SecurityGroupName(intent.service))
 	}
 }
 
 // memberSubnetChanged reports whether member-subnet-id is known to have changed since the last reconcile.
 func (intent *Intent) memberSubnetChanged() bool {
-	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.value)
+	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.Value)
 }
 
 // Recording returns a copy of the intent whose Settings method also returns the entries of the load-balancer-settings
@@ -91,7 +94,7 @@ func (intent *Intent) memberSubnetChanged() bool {
 //   - the values that were set directly in Octavia
 //   - how access to the load balancer is restricted
 //   - whether a floating IP is requested, and from which network
-func (intent Intent) Recording(f Facts) Intent {
+func (intent Intent) Recording(f facts.Facts) Intent {
 	if f.Balancer == nil {
 		return intent
 	}
@@ -163,7 +166,7 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 		applied.EarlierRequests.Set(stored.ListOf(origin.EarlierRequests.Items()))
 	}
 	for _, p := range intent.immutableSettings(actual) {
-		if p.actual != "" && (p.requested.value == p.actual || intent.wasActualValueRequested(p)) {
+		if p.actual != "" && (p.requested.Value == p.actual || intent.wasActualValueRequested(p)) {
 			p.storedEntry(applied).Set(p.actual)
 		}
 	}

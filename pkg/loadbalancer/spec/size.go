@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -20,13 +21,13 @@ const (
 )
 
 // listsCopiedPerPort are the list annotations, other than the source ranges, whose items are copied to every port.
-var listsCopiedPerPort = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
+var listsCopiedPerPort = []string{setting.SniContainers, setting.TlsSecrets, setting.TlsVersions, setting.AlpnProtocols, setting.ListenerTags, setting.PoolTags}
 
 // rejectOversized records that the Service exceeds a size limit. Resolve then computes only the members of its existing
 // ports.
 func (r *reader) rejectOversized(advice, format string, args ...any) {
 	r.oversized = true
-	r.reject("spec.ports", "", "the Service is too large: "+fmt.Sprintf(format, args...), advice)
+	r.Reject("spec.ports", "", "the Service is too large: "+fmt.Sprintf(format, args...), advice)
 }
 
 // checkSize rejects a Service with too many ports, endpoints or list items. It truncates oversized lists so that the
@@ -50,8 +51,8 @@ func (r *reader) checkSize(in *Input) {
 	r.rejectOversized("merge ranges, or split it into several Services",
 		"%d ports with %d source ranges, certificates and tags each result in %d entries, and the limit is %d", ports, entries, ports*entries, maxListItems)
 	for _, name := range listsCopiedPerPort {
-		if items := splitCommas(r.rawValues[Prefix+name]); len(items) > 0 {
-			r.rawValues[Prefix+name] = items[0][:min(len(items[0]), maxTextLength)]
+		if items := setting.SplitCommas(r.rawValues[setting.Prefix+name]); len(items) > 0 {
+			r.rawValues[setting.Prefix+name] = items[0][:min(len(items[0]), setting.MaxTextLength)]
 		}
 	}
 }
@@ -66,7 +67,7 @@ func (r *reader) checkNodeMemberCount(intent *Intent) {
 	}
 	nodes := min(len(intent.nodes), intent.memberLimit)
 	if members := ports * nodes; members > maxMembers {
-		r.rejectOversized("choose fewer nodes with "+nodeSelector+", or split it into several Services",
+		r.rejectOversized("choose fewer nodes with "+setting.NodeSelector+", or split it into several Services",
 			"%d ports with %d nodes each result in %d members, and the limit is %d", ports, nodes, members, maxMembers)
 	}
 }
@@ -93,10 +94,10 @@ func countPodMembers(in *Input) (targets, members int) {
 func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {
-		entries = countItems(r.rawValues[sourceRanges])
+		entries = countItems(r.rawValues[setting.SourceRanges])
 	}
 	for _, name := range listsCopiedPerPort {
-		entries += countItems(r.rawValues[Prefix+name])
+		entries += countItems(r.rawValues[setting.Prefix+name])
 	}
 	longest := map[string]int{}
 	for _, group := range r.lastApplied.ManualSettingsFor(ServiceOf(service).String()).GroupByNameAndValue() {
@@ -109,9 +110,9 @@ func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 }
 
 // countItems counts the items of a list that is separated by commas or white space. The result is at least the list's
-// length divided by maxTextLength, so that one huge item cannot evade the size limit.
+// length divided by MaxTextLength, so that one huge item cannot evade the size limit.
 func countItems(list string) int {
-	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxTextLength)
+	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/setting.MaxTextLength)
 }
 
 // existingListenerWithNewMembers returns the desired listener for a port of a Service that exceeds a size limit: a copy

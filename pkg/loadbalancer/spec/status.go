@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -45,7 +46,7 @@ func (intent Intent) addressesToPublish(desired tree.Desired, actual tree.Actual
 	for _, vip := range actual.Balancer.VIPs() {
 		switch {
 		case vip.Address == "":
-		case intent.internal || familyOfAddress(vip.Address) != v1.IPv4Protocol:
+		case intent.internal || ips.FamilyOf(vip.Address) != v1.IPv4Protocol:
 			all = append(all, vip.Address)
 		case public == "" && desired.FloatingIP != nil && desired.FloatingIP.NetworkID != "" && actual.Owned:
 			return nil
@@ -63,7 +64,7 @@ func (intent Intent) addressesToPublish(desired tree.Desired, actual tree.Actual
 
 // familyRank returns the index of the address's family in the Service's IP families. Other families rank last.
 func (intent Intent) familyRank(address string) int {
-	if i := slices.Index(intent.families, familyOfAddress(address)); i >= 0 {
+	if i := slices.Index(intent.families, ips.FamilyOf(address)); i >= 0 {
 		return i
 	}
 	return len(intent.families)

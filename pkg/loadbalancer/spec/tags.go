@@ -8,11 +8,12 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // tagAnnotations are the annotations that add tags to the load balancer, its listeners and its pools.
-var tagAnnotations = []string{balancerTags, listenerTags, poolTags}
+var tagAnnotations = []string{setting.BalancerTags, setting.ListenerTags, setting.PoolTags}
 
 // tagsByAnnotation maps each name in tagAnnotations to the sorted tags that it requests.
 type tagsByAnnotation map[string][]string
@@ -22,7 +23,7 @@ type tagsByAnnotation map[string][]string
 func (s annotationScope) readAddedTags() tagsByAnnotation {
 	all := tagsByAnnotation{}
 	for _, name := range tagAnnotations {
-		all[name] = parseAnnotation(s, name, nil, parseTags).value
+		all[name] = parseAnnotation(s, name, nil, parseTags).Value
 	}
 	return all
 }
@@ -45,11 +46,11 @@ func parseTags(text string) (parsed []string, advice string) {
 // storedTagsEntry returns the field of s that records the tags of the given annotation.
 func storedTagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 	switch name {
-	case balancerTags:
+	case setting.BalancerTags:
 		return &s.BalancerTags
-	case listenerTags:
+	case setting.ListenerTags:
 		return &s.ListenerTags
-	case poolTags:
+	case setting.PoolTags:
 		return &s.PoolTags
 	default:
 		return &s.Tags
@@ -77,8 +78,8 @@ func (intent *Intent) tagsToRemove(name string, desired []string) []string {
 
 // obsoleteTags returns the tags that were applied to the load balancer and are no longer requested.
 func (intent *Intent) obsoleteTags() []string {
-	desired := slices.Concat(intent.creation.tags, intent.addedTags[balancerTags])
-	return append(intent.tagsToRemove(tags, desired), intent.tagsToRemove(balancerTags, desired)...)
+	desired := slices.Concat(intent.creation.tags, intent.addedTags[setting.BalancerTags])
+	return append(intent.tagsToRemove(setting.Tags, desired), intent.tagsToRemove(setting.BalancerTags, desired)...)
 }
 
 // addTags adds the user's tags to the desired load balancer, listeners and pools, and lists the listener and pool tags
@@ -88,20 +89,20 @@ func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
 		for _, name := range tagAnnotations {
 			if len(r.addedTags[name]) > 0 {
-				r.warnUnsupported(name, Prefix+name)
+				r.report.WarnUnsupported(r.caps, name, setting.Prefix+name)
 			}
 		}
 		return
 	}
 	add := func(to *[]string, name string) { *to = lists.Unique(slices.Concat(*to, r.addedTags[name])) }
 	b := &r.desired.Balancer
-	add(&b.Tags, balancerTags)
+	add(&b.Tags, setting.BalancerTags)
 	for _, l := range lists.Pointers(b.Listeners) {
-		add(&l.Tags, listenerTags)
+		add(&l.Tags, setting.ListenerTags)
 		if l.Pool != nil {
-			add(&l.Pool.Tags, poolTags)
+			add(&l.Pool.Tags, setting.PoolTags)
 		}
 	}
-	r.desired.ObsoleteListenerTags = r.tagsToRemove(listenerTags, r.addedTags[listenerTags])
-	r.desired.ObsoletePoolTags = r.tagsToRemove(poolTags, r.addedTags[poolTags])
+	r.desired.ObsoleteListenerTags = r.tagsToRemove(setting.ListenerTags, r.addedTags[setting.ListenerTags])
+	r.desired.ObsoletePoolTags = r.tagsToRemove(setting.PoolTags, r.addedTags[setting.PoolTags])
 }

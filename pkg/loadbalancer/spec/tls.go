@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -18,24 +19,24 @@ func (p *portIntent) readTLSSettings(s annotationScope, conf config.LoadBalancer
 	from := s.readCertificateSettings(conf)
 	cert := from.secretsOrDefaultRef()
 	if p.listenerProtocol != tree.TerminatedHTTPS {
-		if cert.perPort && cert.value != "" && p.listenerProtocol.Transport() == tree.TCP {
-			s.reject(cert.key, cert.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
+		if cert.PerPort && cert.Value != "" && p.listenerProtocol.Transport() == tree.TCP {
+			s.Reject(cert.Key, cert.Value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 		}
 		for _, name := range tlsOnlyAnnotations() {
-			if f := s.text(name, ""); f.perPort {
-				s.rejectConflictingValue(f.key, f.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
+			if f := s.text(name, ""); f.PerPort {
+				s.rejectConflictingValue(f.Key, f.Value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 			}
 		}
 		return
 	}
-	if p.secrets = from.secrets.value; len(p.secrets) > 0 {
-		p.requestedBy[tlsContainer] = cert.key
+	if p.secrets = from.secrets.Value; len(p.secrets) > 0 {
+		p.requestedBy[setting.TlsContainer] = cert.Key
 	} else {
 		p.readCertificateRefs(s, conf, from.ref, from.sni)
 	}
 	p.readListenerFields(s, true)
-	if ciphers := s.text(tlsCiphers, ""); ciphers.value != "" && !cipherListPattern.MatchString(ciphers.value) {
-		s.reject(ciphers.key, ciphers.value, "is not a list of ciphers", "use names in OpenSSL's notation, separated by colons")
+	if ciphers := s.text(setting.TlsCiphers, ""); ciphers.Value != "" && !cipherListPattern.MatchString(ciphers.Value) {
+		s.Reject(ciphers.Key, ciphers.Value, "is not a list of ciphers", "use names in OpenSSL's notation, separated by colons")
 	}
 	p.readHSTS(s)
 }
@@ -50,29 +51,29 @@ var noCipherPattern = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w
 // checkCiphers rejects a list of ciphers that is certain to fail in an amphora.
 func (r *resolver) checkCiphers(p *portIntent) {
 	if ciphers := ptr.Deref(p.settings.TLSCiphers, ""); ciphers != "" && tree.IsAmphora(r.caps.Provider) && noCipherPattern.MatchString(ciphers) {
-		r.reject(p.requestedBy[tlsCiphers], ciphers, "selects no cipher of TLS 1.2 or older",
+		r.report.Reject(p.requestedBy[setting.TlsCiphers], ciphers, "selects no cipher of TLS 1.2 or older",
 			"add one such as ECDHE-RSA-AES256-GCM-SHA384; to allow only TLS 1.3, remove it and set tls-versions")
 	}
 }
 
 // readCertificateRefs validates and sets the port's default and SNI certificate references. At least one is required.
-func (p *portIntent) readCertificateRefs(s annotationScope, conf config.LoadBalancer, cert setting[string], sni setting[[]string]) {
+func (p *portIntent) readCertificateRefs(s annotationScope, conf config.LoadBalancer, cert setting.Value[string], sni setting.Value[[]string]) {
 	var refs []string
 	add := func(key, ref string) {
 		if refs = append(refs, ref); !isValidCertificateRef(ref, conf.ContainerStore) {
-			s.reject(key, ref, "is not the reference of a Barbican container or secret", "use the form https://barbican.example.com/v1/containers/UUID, or with /secrets/")
+			s.Reject(key, ref, "is not the reference of a Barbican container or secret", "use the form https://barbican.example.com/v1/containers/UUID, or with /secrets/")
 		}
 	}
-	if cert.value != "" {
-		add(cmp.Or(cert.key, "[LoadBalancer] "+tlsContainer), cert.value)
+	if cert.Value != "" {
+		add(cmp.Or(cert.Key, "[LoadBalancer] "+setting.TlsContainer), cert.Value)
 	}
-	for _, ref := range sni.value {
-		add(sni.key, ref)
+	for _, ref := range sni.Value {
+		add(sni.Key, ref)
 	}
 	p.setCertificateRefs(refs)
-	p.requestedBy[tlsContainer] = cmp.Or(cert.key, sni.key, "[LoadBalancer] "+tlsContainer)
+	p.requestedBy[setting.TlsContainer] = cmp.Or(cert.Key, sni.Key, "[LoadBalancer] "+setting.TlsContainer)
 	if len(refs) == 0 {
-		s.reject(cmp.Or(s.enum(protocol, "").key, "appProtocol"), "terminated-https", "needs a certificate", "specify it with tls-secrets or default-tls-container-ref")
+		s.Reject(cmp.Or(s.enum(setting.Protocol, "").Key, "appProtocol"), "terminated-https", "needs a certificate", "specify it with tls-secrets or default-tls-container-ref")
 	}
 }
 
@@ -92,16 +93,16 @@ func (p *portIntent) setSNICertificates(refs []string) {
 }
 
 func (p *portIntent) readHSTS(s annotationScope) {
-	age := s.integer(hstsMaxAge, 0)
-	sub, preload := s.boolean(hstsSubdomains, false), s.boolean(hstsPreload, false)
-	p.settings.HSTS = &tree.HSTS{MaxAge: age.value, IncludeSubdomains: sub.value, Preload: preload.value}
-	if age.value > 0 {
-		p.requestedBy[hstsMaxAge] = age.key
+	age := s.integer(setting.HstsMaxAge, 0)
+	sub, preload := s.boolean(setting.HstsSubdomains, false), s.boolean(setting.HstsPreload, false)
+	p.settings.HSTS = &tree.HSTS{MaxAge: age.Value, IncludeSubdomains: sub.Value, Preload: preload.Value}
+	if age.Value > 0 {
+		p.requestedBy[setting.HstsMaxAge] = age.Key
 		return
 	}
-	for _, on := range []setting[bool]{sub, preload} {
-		if on.value {
-			s.reject(on.key, "true", "needs hsts-max-age", "set hsts-max-age too, such as 31536000")
+	for _, on := range []setting.Value[bool]{sub, preload} {
+		if on.Value {
+			s.Reject(on.Key, "true", "needs hsts-max-age", "set hsts-max-age too, such as 31536000")
 		}
 	}
 }
@@ -112,7 +113,7 @@ func isValidCertificateRef(ref string, store string) bool {
 	rest, id := path.Split(ref)
 	_, kind := path.Split(strings.TrimSuffix(rest, "/"))
 	_, isID := config.ParseUUID(id)
-	return len(ref) <= maxTextLength && (store != "barbican" || isID && (kind == "containers" || kind == "secrets"))
+	return len(ref) <= setting.MaxTextLength && (store != "barbican" || isID && (kind == "containers" || kind == "secrets"))
 }
 
 func (intent *Intent) terminatesTLS() bool {
@@ -126,8 +127,8 @@ func (intent *Intent) checkTLSUsed(r *reader) {
 		return
 	}
 	for _, name := range tlsOnlyAnnotations() {
-		if f := r.serviceScope().text(name, ""); f.value != "" {
-			r.rejectConflictingValue(f.key, f.value, "has no effect: no port of the Service is terminated-https", "specify a certificate with tls-secrets or default-tls-container-ref, or remove it")
+		if f := r.serviceScope().text(name, ""); f.Value != "" {
+			r.rejectConflictingValue(f.Key, f.Value, "has no effect: no port of the Service is terminated-https", "specify a certificate with tls-secrets or default-tls-container-ref, or remove it")
 		}
 	}
 }

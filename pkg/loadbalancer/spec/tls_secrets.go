@@ -12,40 +12,42 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // certificateSettings holds the sources of a port's certificates. The Barbican references are used only if there are no
 // Secrets.
 type certificateSettings struct {
-	ref          setting[string]
-	sni, secrets setting[[]string]
+	ref          setting.Value[string]
+	sni, secrets setting.Value[[]string]
 }
 
 // readCertificateSettings reads and validates the certificate annotations. Per-port annotations override Service-wide
 // ones.
 func (s annotationScope) readCertificateSettings(conf config.LoadBalancer) certificateSettings {
-	all := certificateSettings{ref: s.text(tlsContainer, conf.DefaultTLSContainerRef), sni: s.list(sniContainers), secrets: s.list(tlsSecrets)}
-	if len(all.secrets.value) == 0 {
+	all := certificateSettings{ref: s.text(setting.TlsContainer, conf.DefaultTLSContainerRef), sni: s.list(setting.SniContainers), secrets: s.list(setting.TlsSecrets)}
+	if len(all.secrets.Value) == 0 {
 		return all
 	}
-	for _, other := range []setting[bool]{{all.ref.value != "", all.ref.key, all.ref.perPort}, {len(all.sni.value) > 0, all.sni.key, all.sni.perPort}} {
+	for _, other := range []setting.Value[bool]{{all.ref.Value != "", all.ref.Key, all.ref.PerPort}, {len(all.sni.Value) > 0, all.sni.Key, all.sni.PerPort}} {
 		switch {
-		case !other.value || other.key == "":
-		case other.perPort && !all.secrets.perPort:
-			all.secrets = setting[[]string]{}
+		case !other.Value || other.Key == "":
+		case other.PerPort && !all.secrets.PerPort:
+			all.secrets = setting.Value[[]string]{}
 			return all
-		case other.perPort == all.secrets.perPort:
-			s.reject(all.secrets.key, strings.Join(all.secrets.value, ","), "cannot be used together with "+other.key, "remove one of them")
+		case other.PerPort == all.secrets.PerPort:
+			s.Reject(all.secrets.Key, strings.Join(all.secrets.Value, ","), "cannot be used together with "+other.Key, "remove one of them")
 		}
 	}
-	for _, name := range all.secrets.value {
+	for _, name := range all.secrets.Value {
 		if len(validation.IsDNS1123Subdomain(name)) > 0 {
-			s.reject(all.secrets.key, name, "is not the name of a Secret", "use names of Secrets in the Service's namespace, separated by commas")
+			s.Reject(all.secrets.Key, name, "is not the name of a Secret", "use names of Secrets in the Service's namespace, separated by commas")
 		}
 	}
 	if conf.ContainerStore != "barbican" {
-		s.reject(all.secrets.key, strings.Join(all.secrets.value, ","), "needs certificates in Barbican, but container-store in cloud.conf is "+conf.ContainerStore,
+		s.Reject(all.secrets.Key, strings.Join(all.secrets.Value, ","), "needs certificates in Barbican, but container-store in cloud.conf is "+conf.ContainerStore,
 			"set container-store=barbican, or use default-tls-container-ref")
 	}
 	return all
@@ -53,11 +55,11 @@ func (s annotationScope) readCertificateSettings(conf config.LoadBalancer) certi
 
 // secretsOrDefaultRef returns the Secret names, joined by commas, or the reference of the default certificate if there
 // are no Secrets. An empty value means that neither is set.
-func (c certificateSettings) secretsOrDefaultRef() setting[string] {
-	if len(c.secrets.value) == 0 {
+func (c certificateSettings) secretsOrDefaultRef() setting.Value[string] {
+	if len(c.secrets.Value) == 0 {
 		return c.ref
 	}
-	return setting[string]{strings.Join(c.secrets.value, ","), c.secrets.key, c.secrets.perPort}
+	return setting.Value[string]{strings.Join(c.secrets.Value, ","), c.secrets.Key, c.secrets.PerPort}
 }
 
 // Secrets returns the sorted names of all TLS Secrets that the Service's ports use.
@@ -73,7 +75,7 @@ func (intent Intent) Secrets() []string {
 // might hold certificates for it.
 func HasCertificates(in Input) bool {
 	had := func(settings string) bool { return stored.Parse(settings).HasTLSSecrets() }
-	return len(tlsSecretNamesIn(in.Service.Annotations)) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
+	return len(tlsSecretNamesIn(in.Service.Annotations)) > 0 || had(in.Service.Annotations[setting.LoadBalancerSettings]) || had(in.Settings)
 }
 
 // NamesSecret reports whether a tls-secrets annotation of the Service refers to the given Secret in its namespace.
@@ -84,20 +86,11 @@ func NamesSecret(service *v1.Service, secret string) bool {
 // tlsSecretNamesIn returns the Secret names in all tls-secrets annotations, including per-port annotations.
 func tlsSecretNamesIn(annotations map[string]string) (names []string) {
 	for key, text := range annotations {
-		if annotationName(key) == tlsSecrets {
-			names = append(names, splitCommas(text)...)
+		if setting.NameOf(key) == setting.TlsSecrets {
+			names = append(names, setting.SplitCommas(text)...)
 		}
 	}
 	return names
-}
-
-// Certificate is the result of storing a TLS Secret in Barbican for use by listeners.
-type Certificate struct {
-	// Ref is the Barbican reference of the Secret's current certificate or, if that is unusable, of its previous
-	// certificate. It is "" if there is neither.
-	Ref string
-	// Problem explains why the Secret's current certificate is not used. It is "" if the certificate is used.
-	Problem string
 }
 
 // setCertificates gives a port the certificates of its Secrets. It returns false if the port's listener cannot be
@@ -175,6 +168,6 @@ func (r *resolver) warnAboutUnusableTLSSecrets(p *portIntent, waits bool) {
 		case waits:
 			effect = "the port is not served until the certificate is usable"
 		}
-		r.warn(CertificateNotUsed, "port %s: %s. The certificate in Secret %s is not used: %s", cmp.Or(p.port.Name, p.key.String()), effect, name, c.Problem)
+		r.report.Warn(problem.CertificateNotUsed, "port %s: %s. The certificate in Secret %s is not used: %s", cmp.Or(p.port.Name, p.key.String()), effect, name, c.Problem)
 	}
 }

@@ -13,6 +13,9 @@ import (
 	"underlay/internal/neutron"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -24,17 +27,17 @@ const (
 
 // checkPortAnnotations rejects per-port annotations with an unknown name, and reports those for an unknown port.
 func (r *reader) checkPortAnnotations(service *v1.Service, intent *Intent) {
-	maxProblems, maxNotices := len(r.problems)+maxReportedKeys, len(intent.notices)+maxReportedKeys
+	maxProblems, maxNotices := len(r.Problems)+maxReportedKeys, len(intent.report.Notices)+maxReportedKeys
 	for _, key := range slices.Sorted(maps.Keys(service.Annotations)) {
-		if portRef, name, ok := splitPortKey(key); ok && len(r.problems) < maxProblems {
+		if portRef, name, ok := setting.SplitPortKey(key); ok && len(r.Problems) < maxProblems {
 			r.checkPortRef(intent, key, portRef)
-			if !annotationsByName[name].PerPort {
-				advice := suggestAnnotation(name, func(a Annotation) bool { return a.PerPort })
+			if !setting.ByName[name].PerPort {
+				advice := suggestAnnotation(name, func(a setting.Annotation) bool { return a.PerPort })
 				r.rejectWholeService(key, service.Annotations[key], "is not a per-port annotation", advice)
 			}
 		}
 	}
-	intent.notices = intent.notices[:min(len(intent.notices), maxNotices)]
+	intent.report.Notices = intent.report.Notices[:min(len(intent.report.Notices), maxNotices)]
 }
 
 // checkUnknownAnnotations reports the Service-wide annotations that have no effect. Such a key causes only a warning,
@@ -53,7 +56,7 @@ func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent, un
 			r.addIgnoredProtection(intent, a.meant, a.provider == "", a.problem(), a.warning())
 		case a.keepsFloatingIP && !superseded:
 			keeping = append(keeping, a)
-		case a.provider == "" && (strings.HasPrefix(a.key, Prefix) || !superseded):
+		case a.provider == "" && (strings.HasPrefix(a.key, setting.Prefix) || !superseded):
 			others = append(others, a)
 		}
 		if a.meant == config.Internal && !superseded && intent.config.InternalLB && intent.internalRequest == nil {
@@ -66,17 +69,17 @@ func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent, un
 // warnAboutUnknownAnnotations warns about the first annotations, starting with those that may mean keep-floatingip.
 func (intent *Intent) warnAboutUnknownAnnotations(keeping, others []unknownAnnotation) {
 	for i, a := range slices.Concat(keeping, others) {
-		name, hasPrefix := strings.CutPrefix(a.key, Prefix)
+		name, hasPrefix := strings.CutPrefix(a.key, setting.Prefix)
 		switch {
 		case i == maxReportedKeys:
-			intent.warn(UnknownAnnotation, "%d more annotations are unknown and have no effect", len(keeping)+len(others)-i)
+			intent.report.Warn(problem.UnknownAnnotation, "%d more annotations are unknown and have no effect", len(keeping)+len(others)-i)
 			return
 		case i < len(keeping):
-			intent.warn(UnknownAnnotation, "annotation %s is unknown; it may mean %s, so the floating IP is kept when the Service is deleted; correct it, or remove it", a.key, a.intended)
+			intent.report.Warn(problem.UnknownAnnotation, "annotation %s is unknown; it may mean %s, so the floating IP is kept when the Service is deleted; correct it, or remove it", a.key, a.intended)
 		case a.intended == "" && !hasPrefix, hasPrefix && exactKeyForName(name) == "":
-			intent.warn(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", a.key, suggestAnnotation(name, func(a Annotation) bool { return !a.FullKey && !a.OnlyPort }))
+			intent.report.Warn(problem.UnknownAnnotation, "annotation %s is unknown and has no effect; %s", a.key, suggestAnnotation(name, func(a setting.Annotation) bool { return !a.FullKey && !a.OnlyPort }))
 		default:
-			intent.warn(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", a.key, a.intended)
+			intent.report.Warn(problem.UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", a.key, a.intended)
 		}
 	}
 }
@@ -88,25 +91,25 @@ func (intent *Intent) satisfies(a unknownAnnotation) bool {
 		return false
 	case a.meant == config.SourceRanges && a.intended == "": // it stands for no particular setting, so any limit will do
 		isOpen := func(family v1.IPFamily) bool { return !intent.ranges.blocksSomeClients(family) }
-		return !slices.ContainsFunc(intent.families, isOpen) || len(intent.creation.vipGroups.value) > 0
+		return !slices.ContainsFunc(intent.families, isOpen) || len(intent.creation.vipGroups.Value) > 0
 	default:
 		return intent.hasProtection(a.meant)
 	}
 }
 
-func (a unknownAnnotation) problem() Problem {
+func (a unknownAnnotation) problem() problem.Problem {
 	if a.provider != "" {
-		return Problem{Key: a.key, Message: "protects the Service on " + a.provider + ", but has no effect here", Advice: a.advice}
+		return problem.Problem{Key: a.key, Message: "protects the Service on " + a.provider + ", but has no effect here", Advice: a.advice}
 	}
-	return Problem{Key: a.key, Message: "is unknown, but may be meant to protect the Service", Advice: a.advice}
+	return problem.Problem{Key: a.key, Message: "is unknown, but may be meant to protect the Service", Advice: a.advice}
 }
 
-func (a unknownAnnotation) warning() Notice {
-	return Notice{Reason: UnknownAnnotation, Message: fmt.Sprintf("annotation %s %s, so no new port is opened; %s", a.key, a.problem().Message, a.advice)}
+func (a unknownAnnotation) warning() problem.Notice {
+	return problem.Notice{Reason: problem.UnknownAnnotation, Message: fmt.Sprintf("annotation %s %s, so no new port is opened; %s", a.key, a.problem().Message, a.advice)}
 }
 
-func suggestAnnotation(name string, applies func(Annotation) bool) string {
-	names := lists.Map(lists.Filter(Annotations, applies), func(a Annotation) string { return a.Name })
+func suggestAnnotation(name string, applies func(setting.Annotation) bool) string {
+	names := lists.Map(lists.Filter(setting.Annotations, applies), func(a setting.Annotation) string { return a.Name })
 	if near := config.Nearest(name, names); near != "" {
 		return "did you mean " + near + "?"
 	}
@@ -117,12 +120,12 @@ func suggestAnnotation(name string, applies func(Annotation) bool) string {
 // another class counts only if it may be the internal-lb that has kept the Service internal so far, and that a new section
 // header has moved out of [LoadBalancer].
 func (in Input) ignoredConfigKeys() []config.IgnoredProtection {
-	name := strings.TrimSpace(in.Service.Annotations[Prefix+class])
+	name := strings.TrimSpace(in.Service.Annotations[setting.Prefix+setting.Class])
 	return lists.Filter(in.Config.IgnoredProtections, func(key config.IgnoredProtection) bool {
 		if cmp.Or(key.Class, name) == name {
 			return true
 		}
-		mayBeMoved := key.Meant == config.Internal && in.Service.Annotations[internalLB] == ""
+		mayBeMoved := key.Meant == config.Internal && in.Service.Annotations[setting.InternalLB] == ""
 		return mayBeMoved && in.wasInternal() && !in.lastApplied().InternalBy.Is(stored.ByAnnotation)
 	})
 }
@@ -133,8 +136,8 @@ func (r *reader) checkIgnoredConfigKeys(in Input, intent *Intent) {
 	for _, ignored := range in.ignoredConfigKeys() {
 		key, advice := "cloud.conf: "+ignored.Key, ignored.Advice+"; restart the controller manager after you edit cloud.conf"
 		if !intent.internal && !intent.hasProtection(ignored.Meant) || ignored.Meant == config.Internal && intent.staysInternal {
-			r.addIgnoredProtection(intent, ignored.Meant, true, Problem{Key: key, Message: "has no effect, but may be meant to protect the Service", Advice: advice},
-				Notice{Reason: UnknownConfigKey, Advice: true, Message: key + " has no effect; it may be meant to protect the Service, so no new public port is opened; " + advice})
+			r.addIgnoredProtection(intent, ignored.Meant, true, problem.Problem{Key: key, Message: "has no effect, but may be meant to protect the Service", Advice: advice},
+				problem.Notice{Reason: problem.UnknownConfigKey, Advice: true, Message: key + " has no effect; it may be meant to protect the Service, so no new public port is opened; " + advice})
 		}
 	}
 }
@@ -142,18 +145,18 @@ func (r *reader) checkIgnoredConfigKeys(in Input, intent *Intent) {
 // addIgnoredProtection handles an unknown key that may request a protection that the Service does not have. The Service
 // must not lose a protection that its load balancer has now. If the key may be a typo, it may have replaced a working setting,
 // so the same goes for the protections of the last reconcile.
-func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, mayBeTypo bool, problem Problem, warning Notice) {
+func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, mayBeTypo bool, found problem.Problem, warning problem.Notice) {
 	lost := func(name string) bool {
 		return mayBeTypo && intent.hadProtection(name) && !slices.Contains(intent.protections(), name)
 	}
 	switch {
 	case meant == config.Internal && intent.staysInternal:
-		intent.addAdvice(warning.Reason, "%s %s, so the Service stays internal; %s", problem.Key, problem.Message, problem.Advice)
+		intent.report.Advise(warning.Reason, "%s %s, so the Service stays internal; %s", found.Key, found.Message, found.Advice)
 	case slices.ContainsFunc(append([]string{string(config.SourceRanges), string(config.TLS)}, tlsSecuritySettings...), lost):
-		problem.ranges = rangesUnknown
-		r.problems, r.blockingKeys = append(r.problems, problem), append(r.blockingKeys, problem.Key)
+		found.Ranges = problem.RangesUnknown
+		r.Problems, r.blockingKeys = append(r.Problems, found), append(r.blockingKeys, found.Key)
 	default:
-		intent.addMissingProtection(missingProtection{problem: problem, warning: warning, unknownKey: true})
+		intent.addMissingProtection(missingProtection{problem: found, warning: warning, unknownKey: true})
 	}
 }
 
@@ -163,7 +166,7 @@ func (r *resolver) liftsProtection(p *portIntent) bool {
 	if l == nil {
 		return false
 	}
-	_, manualTLS := r.manualSettings.ValueForPort(p.key, tlsContainer)
+	_, manualTLS := r.manualSettings.ValueForPort(p.key, setting.TlsContainer)
 	if l.Protocol == tree.TerminatedHTTPS && p.listenerProtocol != tree.TerminatedHTTPS && !manualTLS {
 		return true
 	}
@@ -180,7 +183,7 @@ func (r *resolver) checkInternalRequest() {
 	if r.internalRequest == nil || r.hasSourceRanges || r.requestsInternalIPv4() || r.publicIPv4Network() == "" {
 		return
 	}
-	if subnet := r.facts.subnet(r.ipv4VIPSubnet()); subnet == nil || neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
+	if subnet := r.facts.Subnet(r.ipv4VIPSubnet()); subnet == nil || neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
 		r.addMissingProtection(*r.internalRequest)
 	}
 }
@@ -192,7 +195,7 @@ func (r *resolver) withholdFloatingIP() {
 		return
 	}
 	last, b := r.lastAddress, r.facts.Balancer
-	wasAtVIP := b != nil && b.Public().Address == last || familyOfAddress(last) == v1.IPv4Protocol && r.isAddressInVIPNetwork(last)
+	wasAtVIP := b != nil && b.Public().Address == last || ips.FamilyOf(last) == v1.IPv4Protocol && r.isAddressInVIPNetwork(last)
 	if wasAtVIP || b != nil && last == "" {
 		r.desired.FloatingIP = &tree.DesiredFloatingIP{Unusable: true}
 	}
@@ -203,7 +206,7 @@ func (r *resolver) withholdFloatingIP() {
 func (in Input) mayBeMeantInternal(unknown []unknownAnnotation) bool {
 	requested := slices.ContainsFunc(in.ignoredConfigKeys(), func(key config.IgnoredProtection) bool { return key.Meant == config.Internal }) ||
 		slices.ContainsFunc(unknown, func(a unknownAnnotation) bool { return a.meant == config.Internal })
-	return requested && !in.Config.InternalLB && in.Service.Annotations[internalLB] == ""
+	return requested && !in.Config.InternalLB && in.Service.Annotations[setting.InternalLB] == ""
 }
 
 // wasInternal reports whether the Service was internal at the last reconcile. If the record of that has been erased, the
@@ -253,13 +256,13 @@ func (intent *Intent) recordProtections(applied *stored.Settings) {
 		applied.Protections.Set(stored.ListOf(names))
 	}
 	hasIgnoredKey := slices.ContainsFunc(intent.config.IgnoredProtections, func(key config.IgnoredProtection) bool { return key.Meant == config.Internal })
-	if hasIgnoredKey && intent.annotations.boolean(internalLB, false).value {
+	if hasIgnoredKey && intent.annotations.boolean(setting.InternalLB, false).Value {
 		applied.InternalBy.Set(stored.ByAnnotation)
 	}
 }
 
 // mayAskToKeepFloatingIP reports whether keep-floatingip is unset, and one of the Service's unknown annotations may mean it.
 func mayAskToKeepFloatingIP(service *v1.Service, unknown []unknownAnnotation) bool {
-	unset := strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) == ""
+	unset := strings.TrimSpace(service.Annotations[setting.Prefix+setting.KeepFloatingIP]) == ""
 	return unset && slices.ContainsFunc(unknown, func(a unknownAnnotation) bool { return a.keepsFloatingIP })
 }

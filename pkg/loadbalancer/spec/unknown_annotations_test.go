@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -20,7 +21,7 @@ func TestAnnotations_WithoutPrefix(t *testing.T) {
 		"external-dns.alpha.kubernetes.io/hostname": "",
 		"owner": "",
 	}
-	for _, a := range spec.Annotations {
+	for _, a := range setting.Annotations {
 		if !a.OnlyPort {
 			meant[path.Base(a.Name)] = a.Key()
 		}

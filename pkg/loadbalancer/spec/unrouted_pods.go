@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 )
 
 // unroutedPod is a ready pod whose address is not routed to its node: it is neither in the node's pod CIDRs nor a node
@@ -83,7 +84,7 @@ func (r *resolver) warnAboutUnroutedPods() {
 	if slices.ContainsFunc(pods, func(p unroutedPod) bool { return len(p.node.podCIDRs) == 0 }) {
 		allocate = "run kube-controller-manager with --allocate-node-cidrs, "
 	}
-	r.addAdvice(PodsOutsidePodCIDR, "pod addresses are outside the pod CIDRs of their nodes, so the load balancer cannot reach them through pod routes: %s. "+
+	r.report.Advise(problem.PodsOutsidePodCIDR, "pod addresses are outside the pod CIDRs of their nodes, so the load balancer cannot reach them through pod routes: %s. "+
 		"To fix this, %smake the network plugin use the nodes' pod CIDRs (Cilium: ipam.mode=kubernetes; Calico: host-local IPAM) and recreate the pods, "+
 		"or set spec.allocateLoadBalancerNodePorts to true",
 		strings.Join(lists.Abridged(lists.Map(pods, unroutedPod.describe), 3), ", "), allocate)

@@ -8,20 +8,22 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
 )
 
 // vipIntent holds the requested location and addresses of the VIPs. If nothing is set, the VIP goes in the subnet of a
 // node.
 type vipIntent struct {
-	subnet, network, port setting[string]
-	additionalSubnet      setting[string]
+	subnet, network, port setting.Value[string]
+	additionalSubnet      setting.Value[string]
 	// addresses holds the requested VIP of each IP family. A family without an entry can get any address.
-	addresses map[v1.IPFamily]setting[string]
+	addresses map[v1.IPFamily]setting.Value[string]
 	// memberSubnet is the ID of the members' subnet: the value of member-subnet-id, or else of subnet-id in
 	// cloud.conf. If it is empty, the members use the configured VIP subnet, if there is one.
 	memberSubnet string
 	// memberSubnetSetting is member-subnet-id from the annotation, the class or cloud.conf.
-	memberSubnetSetting setting[string]
+	memberSubnetSetting setting.Value[string]
 	// placedByClass is true if the Service's load balancer class in cloud.conf specifies the VIP's subnet or network.
 	placedByClass bool
 }
@@ -30,44 +32,44 @@ type vipIntent struct {
 // cloud.conf. For an external Service, however, the VIP subnet and network of the class override the annotations.
 func (s annotationScope) readVIPIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
 	v := vipIntent{
-		subnet:           s.uuid(subnetID, cmp.Or(class.SubnetID, conf.SubnetID)),
-		network:          s.uuid(networkID, cmp.Or(class.NetworkID, conf.NetworkID)),
-		port:             s.uuid(portID, ""),
-		additionalSubnet: s.uuid(additionalSubnetID, ""),
-		addresses:        map[v1.IPFamily]setting[string]{},
+		subnet:           s.uuid(setting.SubnetID, cmp.Or(class.SubnetID, conf.SubnetID)),
+		network:          s.uuid(setting.NetworkID, cmp.Or(class.NetworkID, conf.NetworkID)),
+		port:             s.uuid(setting.PortID, ""),
+		additionalSubnet: s.uuid(setting.AdditionalSubnetID, ""),
+		addresses:        map[v1.IPFamily]setting.Value[string]{},
 		placedByClass:    class.SubnetID != "" || class.NetworkID != "",
 	}
 	if external && class.SubnetID != "" {
-		v.subnet = setting[string]{value: class.SubnetID}
+		v.subnet = setting.Value[string]{Value: class.SubnetID}
 	}
 	if external && class.NetworkID != "" {
-		v.network = setting[string]{value: class.NetworkID}
+		v.network = setting.Value[string]{Value: class.NetworkID}
 	}
-	v.memberSubnetSetting = s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
-	v.memberSubnet = cmp.Or(v.memberSubnetSetting.value, conf.SubnetID)
+	v.memberSubnetSetting = s.uuid(setting.MemberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
+	v.memberSubnet = cmp.Or(v.memberSubnetSetting.Value, conf.SubnetID)
 	return v
 }
 
 // readRequestedAddresses parses the addresses in spec.loadBalancerIP, or in the annotation that overrides it, into
 // intent. The IPv4 address of an external Service is its floating IP, and all other addresses are VIPs.
 func (r *reader) readRequestedAddresses(service *v1.Service, intent *Intent) {
-	key, texts := "spec.loadBalancerIP", splitCommas(service.Spec.LoadBalancerIP)
-	if annotated := r.serviceScope().text(balancerIP, ""); annotated.value != "" {
-		key, texts = annotated.key, splitCommas(annotated.value)
+	key, texts := "spec.loadBalancerIP", setting.SplitCommas(service.Spec.LoadBalancerIP)
+	if annotated := r.serviceScope().text(setting.BalancerIP, ""); annotated.Value != "" {
+		key, texts = annotated.Key, setting.SplitCommas(annotated.Value)
 	}
 	seen := map[v1.IPFamily]bool{}
 	for _, text := range texts {
 		address, err := netip.ParseAddr(text)
 		if err != nil || address.Zone() != "" {
-			r.reject(key, text, "is not an IP address", "use an address such as 192.0.2.10")
+			r.Reject(key, text, "is not an IP address", "use an address such as 192.0.2.10")
 			continue
 		}
-		family, requested := familyOf(address.Unmap()), setting[string]{value: canonicalIP(text), key: key}
+		family, requested := ips.Family(address.Unmap()), setting.Value[string]{Value: ips.Canonical(text), Key: key}
 		if seen[family] {
-			r.reject(key, text, "is the second address of its IP family", "use at most one per family")
+			r.Reject(key, text, "is the second address of its IP family", "use at most one per family")
 		}
 		if !slices.Contains(intent.families, family) {
-			r.reject(key, text, "is in an IP family that the Service does not have", "use an address of a family in spec.ipFamilies")
+			r.Reject(key, text, "is in an IP family that the Service does not have", "use an address of a family in spec.ipFamilies")
 		}
 		seen[family] = true
 		if family == v1.IPv4Protocol && !intent.internal {
@@ -76,29 +78,4 @@ func (r *reader) readRequestedAddresses(service *v1.Service, intent *Intent) {
 			intent.vip.addresses[family] = requested
 		}
 	}
-}
-
-func familyOf(address netip.Addr) v1.IPFamily {
-	if address.Is4() {
-		return v1.IPv4Protocol
-	}
-	return v1.IPv6Protocol
-}
-
-// familyOfAddress returns the family of an IP address, or "" if text is not an IP address.
-func familyOfAddress(text string) v1.IPFamily {
-	address, err := netip.ParseAddr(text)
-	if err != nil {
-		return ""
-	}
-	return familyOf(address.Unmap())
-}
-
-// canonicalIP returns an IP address in the form that OpenStack uses, or "" if text is not an IP address.
-func canonicalIP(text string) string {
-	address, err := netip.ParseAddr(text)
-	if err != nil {
-		return ""
-	}
-	return address.Unmap().String()
 }

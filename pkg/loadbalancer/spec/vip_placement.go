@@ -9,12 +9,15 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // resolveNewVIPs chooses the addresses of a load balancer that will be created.
 func (r *resolver) resolveNewVIPs() {
-	if r.vip.port.value != "" {
+	if r.vip.port.Value != "" {
 		r.resolveVIPOnPort()
 		return
 	}
@@ -22,8 +25,8 @@ func (r *resolver) resolveNewVIPs() {
 	r.assignVIPAddress(&vip, family)
 	r.desired.Balancer.VIP = vip
 	r.vipFamilies = []v1.IPFamily{family}
-	if len(r.families) > 1 && r.canHaveAdditionalVIP(otherFamily(family)) {
-		r.resolveAdditionalVIP(otherFamily(family))
+	if len(r.families) > 1 && r.canHaveAdditionalVIP(ips.OtherFamily(family)) {
+		r.resolveAdditionalVIP(ips.OtherFamily(family))
 	}
 }
 
@@ -32,33 +35,33 @@ func (r *resolver) resolveNewVIPs() {
 func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	requested := r.vip.addresses[family]
 	public := family == v1.IPv4Protocol && !r.internal
-	subnet := r.facts.subnet(vip.SubnetID)
+	subnet := r.facts.Subnet(vip.SubnetID)
 	if public && r.isOnRequestedPublicNetwork(cmp.Or(vip.SubnetID, r.preferredSubnet(vip.NetworkID, family))) {
 		requested = r.floating.address
 	}
-	if vip.Address = requested.value; vip.Address == "" {
+	if vip.Address = requested.Value; vip.Address == "" {
 		published := r.publishedAddresses[family]
 		inChosenSubnet := subnet != nil && subnet.Contains(published)
-		inSharedNetwork := vip.SubnetID == "" && slices.ContainsFunc(r.facts.subnetsIn(vip.NetworkID, family), func(s neutron.Subnet) bool {
-			return s.Contains(published) && r.facts.isSharedPublicSubnet(s.ID)
+		inSharedNetwork := vip.SubnetID == "" && slices.ContainsFunc(r.facts.SubnetsIn(vip.NetworkID, family), func(s neutron.Subnet) bool {
+			return s.Contains(published) && r.facts.IsSharedPublicSubnet(s.ID)
 		})
 		if !public || inChosenSubnet || inSharedNetwork {
 			vip.Address, vip.Kept = published, published != ""
 		}
 		return
 	}
-	all := r.facts.subnetsIn(r.facts.networkOf(*vip), family)
-	if chosen := vip.SubnetID; chosen != "" && (chosen == r.vip.subnet.value || chosen == r.vip.additionalSubnet.value) {
+	all := r.facts.SubnetsIn(r.facts.NetworkOf(*vip), family)
+	if chosen := vip.SubnetID; chosen != "" && (chosen == r.vip.subnet.Value || chosen == r.vip.additionalSubnet.Value) {
 		all = slices.DeleteFunc(all, func(s neutron.Subnet) bool { return s.ID != chosen })
 	}
-	advice := "use an address in one of them, or choose another subnet with " + subnetID
+	advice := "use an address in one of them, or choose another subnet with " + setting.SubnetID
 	if r.internal {
 		advice += "; an internal Service cannot have a floating IP"
 	}
 	switch at := slices.IndexFunc(all, func(s neutron.Subnet) bool { return s.Contains(vip.Address) }); {
 	case len(all) == 0: // no subnet is visible to the project, so Neutron validates the address
 	case at < 0:
-		r.reject(requested.key, vip.Address, "is not in any subnet that the load balancer can use: "+formatCIDRs(all), advice)
+		r.report.Reject(requested.Key, vip.Address, "is not in any subnet that the load balancer can use: "+formatCIDRs(all), advice)
 	case vip.SubnetID != "":
 		vip.SubnetID = all[at].ID
 	}
@@ -74,11 +77,11 @@ func formatCIDRs(subnets []neutron.Subnet) string {
 // Source: octavia/api/v2/controllers/load_balancer.py, _validate_port_and_fill_or_validate_subnet.
 func (r *resolver) resolveVIPOnPort() {
 	family := r.families[0]
-	vip := tree.VIP{PortID: r.vip.port.value, Address: r.vip.addresses[family].value}
-	if port := r.facts.port(vip.PortID); port != nil && vip.Address == "" {
+	vip := tree.VIP{PortID: r.vip.port.Value, Address: r.vip.addresses[family].Value}
+	if port := r.facts.Port(vip.PortID); port != nil && vip.Address == "" {
 		if len(port.FixedIPs) == 1 {
-			family = familyOfAddress(port.FixedIPs[0].Address)
-		} else if ip := lists.First(port.FixedIPs, func(ip neutron.FixedIP) bool { return familyOfAddress(ip.Address) == family }); ip != nil {
+			family = ips.FamilyOf(port.FixedIPs[0].Address)
+		} else if ip := lists.First(port.FixedIPs, func(ip neutron.FixedIP) bool { return ips.FamilyOf(ip.Address) == family }); ip != nil {
 			vip.Address = ip.Address
 		}
 	}
@@ -94,26 +97,26 @@ func (r *resolver) chooseSubnetFromNodes() string {
 		}
 	}
 	if r.isWaitingForFirstNode() {
-		r.problems = append(r.problems, noNodesProblem)
+		r.report.Problems = append(r.report.Problems, noNodesProblem)
 		return ""
 	}
 	why := "no port has a node's address"
 	if len(r.allNodes) == 0 {
 		why = r.noNodesReason
 	}
-	r.reject("subnet-id", "", "is not set, and cannot be derived from a node, because "+why, "set subnet-id in cloud.conf, in a class or in an annotation, or wait for nodes")
+	r.report.Reject("subnet-id", "", "is not set, and cannot be derived from a node, because "+why, "set subnet-id in cloud.conf, in a class or in an annotation, or wait for nodes")
 	return ""
 }
 
 // subnetOfNode returns the subnet ID of the node's first address in the Service's preferred IP family, or "".
 func (r *resolver) subnetOfNode(n node) string {
-	return r.facts.findNodeNeutronPort(n, n.preferredAddress(r.families[0], nil)).subnet
+	return n.neutronPort(r.facts.PortIndex, n.preferredAddress(r.families[0], nil)).subnet
 }
 
 // preferredSubnet returns the ID of a subnet with the given network and IP family, or "" if none is visible. It prefers
 // a subnet that contains servers, and then the lowest ID.
 func (r *resolver) preferredSubnet(networkID string, family v1.IPFamily) string {
-	all := r.facts.subnetsIn(networkID, family)
+	all := r.facts.SubnetsIn(networkID, family)
 	if len(all) == 0 {
 		return ""
 	}
@@ -127,13 +130,13 @@ func (r *resolver) subnetHasServers(subnet neutron.Subnet) bool {
 // resolveAdditionalVIP adds the VIP of the second IP family, or a warning if the network has no subnet for it.
 func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
-	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.preferredSubnet(r.facts.networkOf(b.VIP), family))}
+	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.Value, r.preferredSubnet(r.facts.NetworkOf(b.VIP), family))}
 	if vip.SubnetID == "" {
 		r.warnAboutMissingIPFamily(family, "there is no %s address: the VIP's network has no subnet of that family", family)
 		return
 	}
-	if subnet := r.facts.subnet(vip.SubnetID); subnet != nil && familyOfSubnet(subnet) != family {
-		r.reject(r.vip.additionalSubnet.key, subnet.ID, "has the same IP family as the subnet of the first address", "specify an "+string(family)+" subnet, or remove it")
+	if subnet := r.facts.Subnet(vip.SubnetID); subnet != nil && ips.FamilyOfSubnet(subnet) != family {
+		r.report.Reject(r.vip.additionalSubnet.Key, subnet.ID, "has the same IP family as the subnet of the first address", "specify an "+string(family)+" subnet, or remove it")
 	}
 	r.assignVIPAddress(&vip, family)
 	b.AdditionalVIPs = []tree.VIP{vip}
@@ -143,20 +146,20 @@ func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 // canHaveAdditionalVIP reports whether Octavia and the provider support additional VIPs, and warns if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	if !r.caps.Has(tree.AdditionalVIPs) {
-		r.warnAboutMissingIPFamily(family, "there is no %s address: it needs %s, but this is %s", family, describeRequirement(additionalSubnetID), r.describeOctavia())
+		r.warnAboutMissingIPFamily(family, "there is no %s address: it needs %s, but this is %s", family, setting.Requirement(setting.AdditionalSubnetID), problem.DescribeOctavia(r.caps))
 	}
 	return r.caps.Has(tree.AdditionalVIPs)
 }
 
 // placementAnnotationKey returns the key of the annotation that selects the VIP's port, subnet or network, or "".
 func (v *vipIntent) placementAnnotationKey() string {
-	for _, s := range []setting[string]{v.port, v.subnet, v.network} {
-		if s.key != "" && s.value != "" {
-			return s.key
+	for _, s := range []setting.Value[string]{v.port, v.subnet, v.network} {
+		if s.Key != "" && s.Value != "" {
+			return s.Key
 		}
 	}
 	if v.placedByClass {
-		return Prefix + class
+		return setting.Prefix + setting.Class
 	}
 	return ""
 }
@@ -165,7 +168,7 @@ func (v *vipIntent) placementAnnotationKey() string {
 // network. If cloud.conf sets internal-lb, the operator's default network is trusted, so the result is true only if the
 // Service selects its own port, subnet or network.
 func (intent Intent) needsInternalVIPCheck() bool {
-	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotationKey() != "" || intent.vip.additionalSubnet.value != "")
+	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotationKey() != "" || intent.vip.additionalSubnet.Value != "")
 }
 
 // checkInternalVIP rejects a new load balancer on an external network if cloud.conf sets internal-lb. It warns if the
@@ -176,23 +179,23 @@ func (r *resolver) checkInternalVIP() {
 		return
 	}
 	b, rejects := &r.desired.Balancer, r.config.InternalLB && r.facts.Balancer == nil
-	if rejects && b.VIP.PortID != "" && r.facts.port(b.VIP.PortID) == nil {
-		r.reject(r.vip.port.key, b.VIP.PortID, "is not a port of the project, so internal-lb in cloud.conf cannot be enforced", "correct the ID, or remove it")
+	if rejects && b.VIP.PortID != "" && r.facts.Port(b.VIP.PortID) == nil {
+		r.report.Reject(r.vip.port.Key, b.VIP.PortID, "is not a port of the project, so internal-lb in cloud.conf cannot be enforced", "correct the ID, or remove it")
 	}
 	for i, vip := range b.VIPs() {
 		key := r.vip.placementAnnotationKey()
-		if i > 0 && r.vip.additionalSubnet.value != "" {
-			key = r.vip.additionalSubnet.key
+		if i > 0 && r.vip.additionalSubnet.Value != "" {
+			key = r.vip.additionalSubnet.Key
 		} else if i > 0 && r.config.InternalLB {
 			continue // the additional VIP is in the same network as the first VIP
 		}
 		switch network := r.publicNetworkOf(vip); {
-		case !r.facts.isExternalNetwork(network), key == "" && r.config.InternalLB:
+		case !r.facts.IsExternalNetwork(network), key == "" && r.config.InternalLB:
 		case rejects:
-			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
+			r.report.Reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
 		case r.hasSourceRanges && !r.ranges.blocksSomeClients(r.vipFamilies...):
-			r.addAdvice(OnExternalNetwork, "the Service is internal, but %s allows all clients, who can reach its load balancer on external network %s without a floating IP; "+
-				"if that is not intended, narrow the ranges, or recreate the Service with the %s of a private network", r.ranges.key, network, subnetID)
+			r.report.Advise(problem.OnExternalNetwork, "the Service is internal, but %s allows all clients, who can reach its load balancer on external network %s without a floating IP; "+
+				"if that is not intended, narrow the ranges, or recreate the Service with the %s of a private network", r.ranges.Key, network, setting.SubnetID)
 		}
 	}
 }
@@ -202,12 +205,12 @@ func (r *resolver) checkInternalVIP() {
 // those.
 func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	subnets := []string{vip.SubnetID}
-	if port := r.facts.port(vip.PortID); port != nil && vip.SubnetID == "" {
+	if port := r.facts.Port(vip.PortID); port != nil && vip.SubnetID == "" {
 		for _, ip := range port.FixedIPs {
 			subnets = append(subnets, ip.SubnetID)
 		}
 	}
-	for _, n := range r.facts.publicNetworks() {
+	for _, n := range r.facts.PublicNetworks() {
 		forbidden := func(id string) bool {
 			possible := slices.Contains(subnets, id) || vip.SubnetID == "" && vip.NetworkID == n.ID
 			return possible && (!r.config.InternalLB || !r.isDefaultVIPSubnet(n.ID, id))
@@ -232,12 +235,12 @@ func (r *resolver) isDefaultVIPSubnet(network, subnet string) bool {
 // in ERROR. The Service is not rejected, because some clouds let a project use subnets that it cannot see.
 func (r *resolver) warnAboutUnknownSubnets() {
 	creates := r.facts.Balancer == nil || r.facts.Balancer.Provisioning == tree.Failed
-	check := func(configured setting[string]) {
-		if id := configured.value; configured.key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.isExternalSubnet(id) {
-			r.warn(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID, see `openstack subnet list`", configured.key, id)
+	check := func(configured setting.Value[string]) {
+		if id := configured.Value; configured.Key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.Subnet(id) == nil && !r.facts.IsExternalSubnet(id) {
+			r.report.Warn(problem.SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID, see `openstack subnet list`", configured.Key, id)
 		}
 	}
-	if creates && r.vip.port.value == "" {
+	if creates && r.vip.port.Value == "" {
 		check(r.vip.subnet)
 		check(r.vip.additionalSubnet)
 	}

@@ -8,40 +8,29 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
-
-func familyOfSubnet(s *neutron.Subnet) v1.IPFamily {
-	if s.IPv6 {
-		return v1.IPv6Protocol
-	}
-	return v1.IPv4Protocol
-}
-
-func otherFamily(family v1.IPFamily) v1.IPFamily {
-	if family == v1.IPv4Protocol {
-		return v1.IPv6Protocol
-	}
-	return v1.IPv4Protocol
-}
 
 // resolveSubnetNetworkConflict handles a subnet-id that is not in the network of network-id, which Octavia rejects. If
 // only one of the two is a default from the [LoadBalancer] section of cloud.conf, that default is dropped in favor of
 // the setting of the Service or its class. Otherwise a new load balancer is rejected.
 func (r *resolver) resolveSubnetNetworkConflict() {
-	subnet := r.facts.subnet(r.vip.subnet.value)
-	if subnet == nil || r.vip.network.value == "" || subnet.NetworkID == r.vip.network.value {
+	subnet := r.facts.Subnet(r.vip.subnet.Value)
+	if subnet == nil || r.vip.network.Value == "" || subnet.NetworkID == r.vip.network.Value {
 		return
 	}
-	defaultSubnet := r.vip.subnet == setting[string]{value: r.config.SubnetID}
-	defaultNetwork := r.vip.network == setting[string]{value: r.config.NetworkID}
+	defaultSubnet := r.vip.subnet == setting.Value[string]{Value: r.config.SubnetID}
+	defaultNetwork := r.vip.network == setting.Value[string]{Value: r.config.NetworkID}
 	switch {
 	case defaultSubnet && !defaultNetwork:
-		r.vip.subnet = setting[string]{}
+		r.vip.subnet = setting.Value[string]{}
 	case defaultNetwork && !defaultSubnet:
-		r.vip.network = setting[string]{}
-	case r.facts.Balancer == nil && r.vip.port.value == "":
-		r.reject(cmp.Or(r.vip.subnet.key, subnetID), subnet.ID, "is not in the network of "+r.vip.network.describeSource(networkID), "correct one of the two, or remove it")
+		r.vip.network = setting.Value[string]{}
+	case r.facts.Balancer == nil && r.vip.port.Value == "":
+		r.report.Reject(cmp.Or(r.vip.subnet.Key, setting.SubnetID), subnet.ID, "is not in the network of "+r.vip.network.DescribeSource(setting.NetworkID), "correct one of the two, or remove it")
 	}
 }
 
@@ -49,25 +38,25 @@ func (r *resolver) resolveSubnetNetworkConflict() {
 // If the subnet is visible, it determines the family.
 func (r *resolver) choosePrimaryVIP() (tree.VIP, v1.IPFamily) {
 	if previous := r.previousVIPSubnet(); previous != nil {
-		return tree.VIP{SubnetID: previous.ID}, familyOfSubnet(previous)
+		return tree.VIP{SubnetID: previous.ID}, ips.FamilyOfSubnet(previous)
 	}
-	vip := tree.VIP{SubnetID: r.vip.subnet.value, NetworkID: r.vip.network.value}
+	vip := tree.VIP{SubnetID: r.vip.subnet.Value, NetworkID: r.vip.network.Value}
 	family := r.families[0]
 	switch {
 	case vip.SubnetID != "":
 	case vip.NetworkID == "":
 		vip.SubnetID = r.chooseSubnetFromNodes()
 	case r.preferredSubnet(vip.NetworkID, family) == "":
-		vip.SubnetID = r.preferredSubnet(vip.NetworkID, otherFamily(family))
+		vip.SubnetID = r.preferredSubnet(vip.NetworkID, ips.OtherFamily(family))
 	case slices.Contains(r.families, v1.IPv6Protocol): // given only a network, Octavia would choose an IPv4 subnet
 		vip.SubnetID = r.preferredSubnet(vip.NetworkID, family)
 	}
 
-	subnet := r.facts.subnet(vip.SubnetID)
+	subnet := r.facts.Subnet(vip.SubnetID)
 	if subnet == nil {
 		return vip, family
 	}
-	actual := familyOfSubnet(subnet)
+	actual := ips.FamilyOfSubnet(subnet)
 	sibling := r.preferredSubnet(subnet.NetworkID, family)
 	switch {
 	case slices.Contains(r.families, actual), r.canForwardAcrossIPFamilies() && r.wantsVIPOfFamily(actual):
@@ -75,7 +64,7 @@ func (r *resolver) choosePrimaryVIP() (tree.VIP, v1.IPFamily) {
 		vip.SubnetID = sibling
 		return vip, family
 	case !r.canForwardAcrossIPFamilies():
-		r.reject(cmp.Or(r.vip.placementAnnotationKey(), subnetID), "", "selects a network without an "+string(family)+" subnet, and only a TCP proxy can forward between IP families",
+		r.report.Reject(cmp.Or(r.vip.placementAnnotationKey(), setting.SubnetID), "", "selects a network without an "+string(family)+" subnet, and only a TCP proxy can forward between IP families",
 			"choose a subnet of a family in spec.ipFamilies")
 	}
 	return vip, actual
@@ -89,12 +78,12 @@ func (r *resolver) previousVIPSubnet() *neutron.Subnet {
 		return nil
 	}
 	found := lists.Filter(r.facts.Subnets, func(s neutron.Subnet) bool {
-		if !s.Contains(r.publishedAddresses[r.families[0]]) || r.facts.isExternalSubnet(s.ID) {
+		if !s.Contains(r.publishedAddresses[r.families[0]]) || r.facts.IsExternalSubnet(s.ID) {
 			return false
 		}
-		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.allows(&r.config, subnetID, s.ID) || r.subnetHasNodeAddress(s)
+		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.allows(&r.config, setting.SubnetID, s.ID) || r.subnetHasNodeAddress(s)
 	})
-	if len(found) != 1 || found[0].ID == r.vip.subnet.value {
+	if len(found) != 1 || found[0].ID == r.vip.subnet.Value {
 		return nil
 	}
 	return &found[0]
@@ -115,7 +104,7 @@ func (r *resolver) canForwardAcrossIPFamilies() bool {
 // list. It should if all addresses in its status have that family, or if its settings suggest so (see
 // settingsSuggestIPFamily).
 func (r *resolver) wantsVIPOfFamily(family v1.IPFamily) bool {
-	published := r.publishedAddresses[family] != "" && r.publishedAddresses[otherFamily(family)] == ""
+	published := r.publishedAddresses[family] != "" && r.publishedAddresses[ips.OtherFamily(family)] == ""
 	return published || r.settingsSuggestIPFamily(family)
 }
 
@@ -123,7 +112,7 @@ func (r *resolver) wantsVIPOfFamily(family v1.IPFamily) bool {
 // for example because all source ranges have that family.
 func (r *resolver) settingsSuggestIPFamily(family v1.IPFamily) bool {
 	chosen := family == v1.IPv6Protocol && r.vip.placementAnnotationKey() != ""
-	return chosen || len(r.ranges.prefixesForFamilies(otherFamily(family))) == 0
+	return chosen || len(r.ranges.prefixesForFamilies(ips.OtherFamily(family))) == 0
 }
 
 // checkVIPFamily warns if the load balancer has no VIP in any IP family of the Service, unless the Service's settings
@@ -137,11 +126,11 @@ func (r *resolver) checkVIPFamily() {
 		return
 	}
 	if r.facts.Shared && !r.canForwardAcrossIPFamilies() && len(r.ownListeners()) == 0 {
-		r.reject(LoadBalancerID, "", "names a load balancer without an "+string(r.families[0])+" address, and only a TCP proxy with nodes as members can forward between IP families",
+		r.report.Reject(setting.LoadBalancerID, "", "names a load balancer without an "+string(r.families[0])+" address, and only a TCP proxy with nodes as members can forward between IP families",
 			"specify another load balancer, or remove it")
 		return
 	}
-	r.warn(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])
+	r.report.Warn(problem.SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, setting.SubnetID, r.families[0])
 }
 
 // satisfiesSubnetSetting reports whether the load balancer satisfies subnet-id although its primary VIP is in another
@@ -149,13 +138,13 @@ func (r *resolver) checkVIPFamily() {
 //   - An additional VIP is in the requested subnet.
 //   - The requested subnet is in the VIP's network, but has an IP family that the load balancer neither has nor needs.
 func (r *resolver) satisfiesSubnetSetting(actual *tree.Balancer) bool {
-	if slices.ContainsFunc(actual.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == r.vip.subnet.value }) {
+	if slices.ContainsFunc(actual.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == r.vip.subnet.Value }) {
 		return true
 	}
-	subnet := r.facts.subnet(r.vip.subnet.value)
-	if subnet == nil || subnet.NetworkID != r.facts.networkOf(actual.VIP) {
+	subnet := r.facts.Subnet(r.vip.subnet.Value)
+	if subnet == nil || subnet.NetworkID != r.facts.NetworkOf(actual.VIP) {
 		return false
 	}
-	family := familyOfSubnet(subnet)
+	family := ips.FamilyOfSubnet(subnet)
 	return !slices.Contains(r.vipFamilies, family) && !r.settingsSuggestIPFamily(family)
 }

@@ -1,6 +1,12 @@
-package spec
+// Package setting declares the annotations of a Service of type LoadBalancer: their names, types and defaults.
+package setting
 
-import "strings"
+import (
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/pkg/config"
+)
 
 // Prefix begins the keys of almost all load balancer annotations.
 const Prefix = "loadbalancer.openstack.org/"
@@ -12,9 +18,6 @@ const (
 	LoadBalancerAddress  = Prefix + "load-balancer-address"
 	LoadBalancerSettings = Prefix + "load-balancer-settings"
 )
-
-// PortID is the key of the annotation that specifies an existing Neutron port as the VIP port.
-var PortID = Prefix + portID
 
 // Kind is the type of an annotation's value.
 type Kind string
@@ -92,24 +95,25 @@ var (
 	// Groups lists the annotations by topic, in the order of the annotation reference.
 	Groups = []*Group{addressGroup, balancerGroup, listenerGroup, tlsGroup, poolGroup, monitorGroup}
 	// Annotations lists the annotations of all groups.
-	Annotations       []Annotation
-	annotationsByName = map[string]Annotation{}
-	// listenerFieldSettings are the settings that map directly to one listener field. See declareListenerField.
-	listenerFieldSettings []portSetting
+	Annotations []Annotation
+	ByName      = map[string]Annotation{}
+	// ListenerFieldSettings are the settings that map directly to one listener field. See declareListenerField.
+	ListenerFieldSettings []PortSetting
 )
 
 // declare adds an annotation to the group, and returns a.Name, which callers use to look up the annotation's value.
 func (g *Group) declare(a Annotation) string {
-	g.Annotations, Annotations, annotationsByName[a.Name] = append(g.Annotations, a), append(Annotations, a), a
+	g.Annotations, Annotations, ByName[a.Name] = append(g.Annotations, a), append(Annotations, a), a
 	return a.Name
 }
 
-const portPrefix = Prefix + "port."
+// PortPrefix begins the keys of the annotations for a single port.
+const PortPrefix = Prefix + "port."
 
-// splitPortKey splits the key of a per-port annotation into the port's name or number and the annotation's name. It can
+// SplitPortKey splits the key of a per-port annotation into the port's name or number and the annotation's name. It can
 // split at the first dot, because port names and numbers contain none.
-func splitPortKey(key string) (portRef, name string, ok bool) {
-	rest, ok := strings.CutPrefix(key, portPrefix)
+func SplitPortKey(key string) (portRef, name string, ok bool) {
+	rest, ok := strings.CutPrefix(key, PortPrefix)
 	if !ok {
 		return "", "", false
 	}
@@ -117,13 +121,37 @@ func splitPortKey(key string) (portRef, name string, ok bool) {
 	return portRef, name, true
 }
 
-// annotationName returns the annotation name in a Service-wide or per-port key, or "" if the key lacks Prefix.
-func annotationName(key string) string {
-	if _, name, ok := splitPortKey(key); ok {
+// NameOf returns the annotation name in a Service-wide or per-port key, or "" if the key lacks Prefix.
+func NameOf(key string) string {
+	if _, name, ok := SplitPortKey(key); ok {
 		return name
 	}
 	if name, ok := strings.CutPrefix(key, Prefix); ok {
 		return name
+	}
+	return ""
+}
+
+// MaxTextLength is the maximum length of names, descriptions and references in Octavia and Neutron.
+// Source: octavia/api/v2/types; neutron_lib/db/constants.py.
+const MaxTextLength = 255
+
+// CanonicalValue returns the declared value that matches text. An annotation without declared values accepts any text.
+func (a Annotation) CanonicalValue(text string) (string, bool) {
+	if got := lists.First(a.Values, func(v string) bool { return v == text || !a.Exact && strings.EqualFold(v, text) }); got != nil {
+		return *got, true
+	}
+	return text, len(a.Values) == 0
+}
+
+// Restriction returns the value of the restrict option in cloud.conf that forbids the annotation, or "" if no value
+// does. load-balancer-id is never forbidden, because the controller itself writes that annotation.
+func (a Annotation) Restriction() config.Restriction {
+	switch {
+	case a.Name == TlsContainer, a.Name == SniContainers:
+		return config.RestrictCertificates
+	case a.Kind == UUID && a.Name != BalancerID, a.Kind == UUIDs, a.Name == FloatSubnet, a.Name == FloatSubnetTags, a.Name == Zone:
+		return config.RestrictCloudIDs
 	}
 	return ""
 }

@@ -1,4 +1,4 @@
-package spec
+package problem
 
 import "underlay/internal/telemetry"
 
@@ -112,3 +112,8 @@ var (
 		Meaning: "The Service or port has no backends. All nodes are excluded or lack an address of its IP family, or there is no NodePort and pod backends are unavailable.",
 		Advice:  "Check `node-selector` and the nodes' labels and addresses. Enable `allocateLoadBalancerNodePorts` if you use `ovn` or have no pod routes."})
 )
+
+// SettingHeldBack is the event reason for a setting that is left unchanged because its annotation is invalid.
+var SettingHeldBack = declareWarning(telemetry.Event{Reason: "SettingHeldBack", Harm: telemetry.NoLoss,
+	Meaning: "An annotation has an invalid value, so its setting is not changed. A new port gets the value of the other ports, and a new load balancer gets the default. Other changes are applied, unless the annotation controls access.",
+	Advice:  "Correct or remove the annotation. The new value takes effect immediately, so check that the pods expect it, especially for `proxy-protocol`."})

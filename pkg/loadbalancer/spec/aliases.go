@@ -1,0 +1,81 @@
+package spec
+
+import (
+	"net/netip"
+
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
+)
+
+// These are the types of the packages below spec that its callers use.
+type (
+	// Facts is the cloud state that Resolve depends on.
+	Facts = facts.Facts
+	// Gateways lists the external networks that a subnet's routers connect to.
+	Gateways = facts.Gateways
+	// Certificate is the result of storing a TLS Secret in Barbican for use by listeners.
+	Certificate = facts.Certificate
+	// LocalEndpoints is what is known about the pods of a Service whose pools follow them.
+	LocalEndpoints = facts.LocalEndpoints
+	// NodeSearch is the state of the search for nodes that pass the Service's health checks.
+	NodeSearch = facts.NodeSearch
+	// Problem is an invalid or unsupported setting of a Service or of the configuration.
+	Problem = problem.Problem
+	// Notice is a Warning event about a Service.
+	Notice = problem.Notice
+)
+
+// These are the prefix of the annotations, and the keys of those that the controller writes.
+const (
+	Prefix               = setting.Prefix
+	LoadBalancerID       = setting.LoadBalancerID
+	LoadBalancerAddress  = setting.LoadBalancerAddress
+	LoadBalancerSettings = setting.LoadBalancerSettings
+)
+
+// PortID is the key of the annotation that specifies an existing Neutron port as the VIP port.
+var PortID = setting.Prefix + setting.PortID
+
+// Events lists the Kubernetes events that report on the settings of a Service.
+var Events = problem.Events
+
+// These are the event reasons that a Notice can have.
+var (
+	UnknownAnnotation       = problem.UnknownAnnotation
+	UnknownConfigKey        = problem.UnknownConfigKey
+	NodePortsExposed        = problem.NodePortsExposed
+	SettingNotSupported     = problem.SettingNotSupported
+	SettingIsFixed          = problem.SettingIsFixed
+	UnwatchedTraffic        = problem.UnwatchedTraffic
+	ManualSettingKept       = problem.ManualSettingKept
+	NoFloatingNetwork       = problem.NoFloatingNetwork
+	OnExternalNetwork       = problem.OnExternalNetwork
+	OpenAtGlobalAddress     = problem.OpenAtGlobalAddress
+	IPv6ClientsRestricted   = problem.IPv6ClientsRestricted
+	SourceRangesNotEnforced = problem.SourceRangesNotEnforced
+	AddressAdmitsNobody     = problem.AddressAdmitsNobody
+	WrongMemberSubnet       = problem.WrongMemberSubnet
+	SubnetNotFound          = problem.SubnetNotFound
+	SingleStack             = problem.SingleStack
+	NodesShutOut            = problem.NodesShutOut
+	SecurityGroupStays      = problem.SecurityGroupStays
+	DefaultRulesKept        = problem.DefaultRulesKept
+	CertificateNotUsed      = problem.CertificateNotUsed
+	EndpointsLeftOut        = problem.EndpointsLeftOut
+	PodsOutsidePodCIDR      = problem.PodsOutsidePodCIDR
+	TooManyMembers          = problem.TooManyMembers
+	TryingOtherNodes        = problem.TryingOtherNodes
+	NoMembers               = problem.NoMembers
+	SettingHeldBack         = problem.SettingHeldBack
+)
+
+// Problems returns the problems in an error of Read or Resolve.
+func Problems(err error) []Problem { return problem.In(err) }
+
+// GlobalIPv6 reports whether the prefix has IPv6 addresses that are routable on the internet.
+func GlobalIPv6(p netip.Prefix) bool { return ips.GlobalIPv6(p) }
+
+// IPv6Internet reports whether a range stands for the whole IPv6 internet, as ::/0 and 2000::/3 do.
+func IPv6Internet(p netip.Prefix) bool { return ips.IPv6Internet(p) }
