@@ -95,10 +95,10 @@ func TestIntent_Settings(t *testing.T) {
 		owned, complete bool
 		want            string
 	}{
-		"reset done":      {`{"tls-ciphers":"A"}`, true, true, `{}`},
+		"reset done":      {`{"tls-ciphers":"A"}`, true, true, `{"format":"11"}`},
 		"reset to do":     {`{"tls-ciphers":"A"}`, true, false, `{"tls-ciphers":"A"}`},
 		"immutable stays": {`{"flavor-id":"big"}`, true, true, `{"flavor-id":"big"}`},
-		"guest":           {"not JSON", false, false, `{"shared-with":"lb"}`},
+		"guest":           {"not JSON", false, false, `{"format":"11","shared-with":"lb"}`},
 		"guest no more":   {`{"shared-with":"lb"}`, true, false, `{}`},
 	} {
 		in := input(web())

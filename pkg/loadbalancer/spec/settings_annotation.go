@@ -145,7 +145,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 			all.SharedPortID.Set(f.PortID)
 		}
 	}
-	return all.String()
+	return all.WithFormat(intent.lastApplied, complete).String()
 }
 
 // recordBalancerOrigin saves in applied how the Service's own load balancer came to exist:

@@ -27,8 +27,8 @@ func readPage(t *testing.T) string {
 	return string(page)
 }
 
-// entryRow matches a row of the page's tables of entries: the key, the field, the first release and the readers.
-var entryRow = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| `(\\w+)` \\| .+ \\| (\\d+\\.\\d+\\.\\d+) \\| (.+) \\|$")
+// entryRow matches a row of the page's tables of entries: the key, the field and the first release.
+var entryRow = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| `(\\w+)` \\| .+ \\| (\\d+\\.\\d+\\.\\d+) \\|$")
 
 func TestPage_HasEachEntry(t *testing.T) {
 	var s Settings
@@ -46,7 +46,7 @@ func TestPage_HasEachEntry(t *testing.T) {
 	}
 	documented := map[string]bool{}
 	for _, row := range entryRow.FindAllStringSubmatch(readPage(t), -1) {
-		key, name, version, readers := row[1], row[2], row[3], row[4]
+		key, name, version := row[1], row[2], row[3]
 		documented[key] = true
 		if fields[key] == nil || names[fields[key](&s)] != name {
 			t.Errorf("%s: the page has the field %s, which does not store that entry", key, name)
@@ -54,11 +54,6 @@ func TestPage_HasEachEntry(t *testing.T) {
 		isReleased := slices.ContainsFunc(writers, func(r releases.Release) bool { return r.Version == version })
 		if first := firstVersions[key]; first != version && (isReleased || first != "") {
 			t.Errorf("%s: the page says since %s, but its first fixture is from %q", key, version, first)
-		}
-		for _, reader := range lists.Map(List(readers).Items(), func(item string) string { return strings.Trim(item, "`") }) {
-			if _, err := os.Stat(filepath.Join("../../spec", reader+".go")); err != nil {
-				t.Errorf("%s: %v", key, err)
-			}
 		}
 	}
 	for key := range fields {

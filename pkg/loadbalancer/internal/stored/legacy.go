@@ -7,8 +7,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// This file reads the forms of the load-balancer-settings annotation that only earlier releases wrote. The annotation has
-// no version field, so the methods infer from its keys which Underlay release wrote it.
+// This file reads the forms of the load-balancer-settings annotation that only earlier releases wrote. Those have
+// no Format entry, so the methods infer from the keys which release wrote them. New code reads Format instead.
 
 // PredatesAdoptedEntry reports whether Underlay 0.2.0 wrote the settings, which it infers from a missing Adopted entry.
 // Call it only for a load balancer that another controller created. For any other load balancer, the entry is missing

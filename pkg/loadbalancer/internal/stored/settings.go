@@ -11,6 +11,9 @@ import "maps"
 // Settings is the parsed load-balancer-settings annotation. The zero value represents a Service without it. Settings can
 // be copied safely, because its methods replace the maps instead of modifying them.
 type Settings struct {
+	// Format is the version of the annotation's format. It is absent from a value that predates it; see legacy.go.
+	Format Entry[Format]
+
 	// These settings cannot change after the load balancer is created. Each is stored only if it was explicitly
 	// requested.
 	FlavorID, AvailabilityZone                                         Entry[string]
@@ -99,6 +102,7 @@ type Settings struct {
 
 // fields maps each JSON key that has a dedicated field in Settings to an accessor for that field.
 var fields = map[string]func(*Settings) untypedEntry{
+	"format":                 func(s *Settings) untypedEntry { return &s.Format },
 	"flavor-id":              func(s *Settings) untypedEntry { return &s.FlavorID },
 	"availability-zone":      func(s *Settings) untypedEntry { return &s.AvailabilityZone },
 	"subnet-id":              func(s *Settings) untypedEntry { return &s.SubnetID },
@@ -154,3 +158,13 @@ func (s Settings) Merge(other Settings) Settings {
 
 // Equal reports whether s and other have the same entries.
 func (s Settings) Equal(other Settings) bool { return maps.Equal(s.entries(), other.entries()) }
+
+// WithFormat returns s, which replaces previous, with its Format entry. rebuilt is false if s has kept the entries of previous,
+// and so has its format too. The entry alone is no reason to rewrite the annotation.
+func (s Settings) WithFormat(previous Settings, rebuilt bool) Settings {
+	s.Format = previous.Format
+	if !previous.exists || rebuilt && !s.Equal(previous) {
+		s.Format.Set(CurrentFormat)
+	}
+	return s
+}

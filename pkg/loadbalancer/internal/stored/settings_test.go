@@ -118,3 +118,23 @@ func TestReplacedListener(t *testing.T) {
 		}
 	}
 }
+
+func TestWithFormat(t *testing.T) {
+	for name, c := range map[string]struct {
+		previous, next string
+		rebuilt        bool
+		want           string
+	}{
+		"first value":             {``, `{}`, true, `{"format":"11"}`},
+		"first value, incomplete": {``, `{"tags":"a"}`, false, `{"format":"11","tags":"a"}`},
+		"unchanged":               {`{"tags":"a"}`, `{"tags":"a"}`, true, `{"tags":"a"}`},
+		"changed":                 {`{"tags":"a"}`, `{"tags":"b"}`, true, `{"format":"11","tags":"b"}`},
+		"with older entries":      {`{"tags":"a"}`, `{"pool-tags":"b","tags":"a"}`, false, `{"pool-tags":"b","tags":"a"}`},
+		"unchanged and versioned": {`{"format":"11"}`, `{}`, true, `{"format":"11"}`},
+		"of a later release":      {`{"format":"12","new":"x"}`, `{}`, true, `{"format":"11"}`},
+	} {
+		if got := Parse(c.next).WithFormat(Parse(c.previous), c.rebuilt).String(); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}

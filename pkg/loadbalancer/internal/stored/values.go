@@ -7,6 +7,12 @@ import (
 	"underlay/internal/lists"
 )
 
+// Format is a version of the annotation's format, as a decimal number.
+type Format string
+
+// CurrentFormat is the format that this release writes. A release that adds an entry increases it.
+const CurrentFormat Format = "11"
+
 // AccessControl is the mechanism that restricts which clients can connect through a load balancer.
 type AccessControl string
 
