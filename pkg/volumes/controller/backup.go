@@ -240,7 +240,9 @@ func (c *copyOperation) sendBackup(ctx context.Context, source block.Volume, req
 		return c.p.CreateBackup(ctx, request)
 	})
 	if errors.Is(err, cloud.ErrNoBackupService) { // final, so that the VolumeSnapshot can be deleted
-		return withRemedy(status.Errorf(codes.FailedPrecondition, "create backup %s: %v", c.name, err), verdict.Remedy{Text: verdict.NoBackupService().Text})
+		remedy := verdict.NoBackupService()
+		remedy.GracePeriod = 0
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "create backup %s: %v", c.name, err), remedy)
 	}
 	if err != nil {
 		return backupWriteError(ctx, "create backup "+c.name, err)

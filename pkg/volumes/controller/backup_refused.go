@@ -28,8 +28,8 @@ func (c *copyOperation) checkBackup(ctx context.Context, source block.Volume) er
 // are delayed.
 func (c *copyOperation) rememberRefusal(err error) {
 	pause := pauseAfterRefusal
-	switch fix := remedyOf(err).Text; {
-	case fix == verdict.CinderFails().Text, fix == verdict.NoBackupService().Text:
+	switch kind := remedyOf(err).Kind; {
+	case kind == verdict.KindCinderFails, kind == verdict.KindNoBackupService:
 		pause = pauseAfterFailure
 	case c.volumeOverQuota:
 		pause = pauseAfterQuota

@@ -25,7 +25,7 @@ func (s *Service) deleteUnscheduled(ctx context.Context, p *project, c volumeCop
 		return err
 	}
 	err := p.deleteWithSource(ctx, c)
-	if noService := remedyOf(err).Text == verdict.NoBackupService().Text; !noService && status.Code(err) != codes.FailedPrecondition {
+	if noService := remedyOf(err).Kind == verdict.KindNoBackupService; !noService && status.Code(err) != codes.FailedPrecondition {
 		return err
 	}
 	p.emptyBackups.Store(c.id, c.volumeID)
@@ -80,7 +80,7 @@ func (c *copyOperation) discardUnscheduled(ctx context.Context, b block.Backup, 
 	}
 	err := c.p.discard(ctx, copyOfBackup(b))
 	if err != nil {
-		if remedyOf(err).Text == verdict.NoBackupService().Text {
+		if remedyOf(err).Kind == verdict.KindNoBackupService {
 			c.p.discards.add(noService)
 		}
 		klog.FromContext(ctx).V(2).Info("A backup that never started is not deleted yet", "backup", b.ID, "err", err)

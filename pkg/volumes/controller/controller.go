@@ -116,24 +116,13 @@ type project struct {
 	lastOutages sync.Map
 	// awaitedBackups records when this process began to wait for each backup to be scheduled; see backup_scheduling.go.
 	awaitedBackups recentIDs
-	// failedRestores has the backups whose restore has failed recently.
-	failedRestores recentIDs
-	// unreportedRestores has, by volume name, the reason for a failed restore that no final error has reported yet,
-	// because the call ended before the failed volume was deleted.
-	unreportedRestores sync.Map
-	// restartedRestores has the names of volumes that were deleted to restore their backups again.
-	restartedRestores recentIDs
-	// notReducible has the names of volumes that must be restored at their requested size, rather than smaller and then
-	// extended. notExtendable has those that Cinder could not extend beyond the requested size. See restore_larger.go.
-	notReducible, notExtendable recentIDs
+	restores       restoreRecords
 	// These record, by createRequest.key, properties of a volume type that the driver can learn only by creating a
 	// volume. They let it reject the retry of a rejected request without creating another volume.
 	encryptingTypes, plainTypes, singleAttachTypes recentIDs
 	// unconfirmedGroups has the names of group snapshots for which confirmWriteOrder has yet to check that the volumes
 	// were not attached in the meantime.
 	unconfirmedGroups recentIDs
-	// extended has the IDs of restored volumes whose extension this process has requested.
-	extended recentIDs
 	// emptyBackups maps backup IDs to volume IDs, for unscheduled backups that still exist after their VolumeSnapshots
 	// were deleted.
 	emptyBackups sync.Map

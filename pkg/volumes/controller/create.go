@@ -166,9 +166,7 @@ func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
 func (c *creation) keepRestoreState() {
 	c.p.plainTypes.hasAndRenew(c.request.key())
 	c.p.encryptingTypes.hasAndRenew(c.request.key())
-	c.p.restartedRestores.hasAndRenew(c.request.name)
-	c.p.notReducible.hasAndRenew(c.request.name)
-	c.p.notExtendable.hasAndRenew(c.request.name)
+	c.restoreRecord()
 }
 
 // finish completes the metadata of an available volume, and deletes its duplicates.
@@ -185,8 +183,9 @@ func (c *creation) create(ctx context.Context) error {
 		return aborted("volume %s was deleted by another client while it was being created", c.request.name)
 	}
 	// Without a final error, external-provisioner would repeat a failing restore even after the PVC is deleted.
-	if why, found := c.p.unreportedRestores.LoadAndDelete(c.request.name); found {
-		return c.failed(codes.FailedPrecondition, why.(string))
+	if why := c.restoreRecord().unreportedFailure; why != "" {
+		c.recordRestore(func(r *restoreRecord) { r.unreportedFailure = "" })
+		return c.failed(codes.FailedPrecondition, why)
 	}
 	if err := c.p.refusedRequests.check(ctx, c.attemptKey()); err != nil {
 		return err
@@ -248,13 +247,13 @@ func creationSettled(v block.Volume) bool {
 func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 	why, restoreFailed := c.p.failureReason(ctx, v.ID), v.Status == block.StatusErrorRestoring
 	if c.s.isRestored(c.request, v) {
-		c.p.failedRestores.add(c.request.sourceSnapshotID)
+		c.recordRestore(func(r *restoreRecord) { r.failedBackupID = c.request.sourceSnapshotID })
 		why = cmp.Or(why, c.restoreFailure(ctx))
 	}
 	why = cmp.Or(why, "Cinder reports no reason")
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
 		if restoreFailed {
-			c.p.unreportedRestores.Store(v.Name, why)
+			c.recordRestore(func(r *restoreRecord) { r.unreportedFailure = why })
 		}
 		return abortedBy(err, "volume %s (%s) failed: %s; it is not deleted yet", v.Name, v.ID, why)
 	}

@@ -109,7 +109,7 @@ func (c *creation) attemptKey() string {
 
 // rememberFailure records a volume that Cinder has accepted and failed to create.
 func (c *creation) rememberFailure(v block.Volume, err error) {
-	if v.ID != "" && !isRetriable(status.Code(err)) && remedyOf(err).Text == verdict.CinderFails().Text {
+	if v.ID != "" && !isRetriable(status.Code(err)) && remedyOf(err).Kind == verdict.KindCinderFails {
 		c.p.refusedRequests.add(c.attemptKey(), err, pauseAfterFailure, nil)
 	}
 }

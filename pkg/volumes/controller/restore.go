@@ -23,7 +23,7 @@ import (
 const restoreRule = "POST /**/backups/*/restore"
 
 // targetDescription is the description of a volume that is created empty for a restore. It differs from
-// restoreDescription, so that an earlier release does not take the empty volume for a restored one.
+// restoreDescription, so that the empty volume is not taken for a restored one.
 func (s *Service) targetDescription(backup string) string {
 	return owner.TruncateName("Restore of backup " + backup + " by " + block.DriverName + " for cluster " + s.cluster)
 }

@@ -110,7 +110,7 @@ func (c *creation) restoreProgress(v block.Volume) restoreProgress {
 		return restoreUnfinished
 	case isMarkedReturned(v) || !unchanged:
 		return restoreFinished
-	case f.backup.metadata[claimName] != "" && !c.p.restartedRestores.has(c.request.name):
+	case f.backup.metadata[claimName] != "" && !c.restoreRecord().restarted:
 		return restoreUnfinished
 	default:
 		return restoreUnknown
@@ -243,7 +243,7 @@ func (c *creation) restartRestore(ctx context.Context, v block.Volume, why strin
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
 		return abortedBy(err, "%s; the volume is not deleted yet", why)
 	}
-	c.p.restartedRestores.add(c.request.name)
+	c.recordRestore(func(r *restoreRecord) { r.restarted = true })
 	if c.requested {
 		return aborted("%s; the volume is deleted, and the next attempt starts again", why)
 	}

@@ -26,7 +26,7 @@ const extensionGiB = 1
 // planExtension reduces the requested size by extensionGiB, if the backup still fits, so that the volume can be
 // extended after the restore.
 func (c *creation) planExtension(request *block.VolumeRequest) {
-	if request.SizeGiB > c.facts.backup.sizeGiB && !c.p.notReducible.hasAndRenew(c.request.name) {
+	if request.SizeGiB > c.facts.backup.sizeGiB && !c.restoreRecord().notReducible {
 		request.SizeGiB -= extensionGiB
 	}
 }
@@ -39,7 +39,7 @@ func (c *creation) awaitsExtension(v block.Volume) bool {
 
 // extend gives a restored volume the requested size, or deletes it so that the restore can start again.
 func (c *creation) extend(ctx context.Context, v block.Volume) error {
-	c.p.extended.add(v.ID)
+	c.recordRestore(func(r *restoreRecord) { r.extendedVolumeID = v.ID })
 	_, err := (&expansion{p: c.p, desired: c.request.sizes}).run(ctx, v)
 	if err == nil || isRetriable(status.Code(err)) {
 		return err
@@ -65,7 +65,7 @@ func (c *creation) isReducedSizeRefused(request block.VolumeRequest, err error) 
 
 // restartAtRequestedSize prepares a restore without the extension.
 func (c *creation) restartAtRequestedSize() {
-	c.p.notReducible.add(c.request.name)
+	c.recordRestore(func(r *restoreRecord) { r.notReducible = true })
 	c.requested, c.restoreRequested = false, false
 }
 
@@ -73,7 +73,8 @@ func (c *creation) restartAtRequestedSize() {
 // Cinder reports. It returns false if a planned extension will correct the length.
 func (c *creation) mayBeShort(v block.Volume) bool {
 	f := c.facts
-	extended := c.p.extended.has(v.ID) || v.SizeGiB > max(c.request.sizes.minGiB, f.backup.sizeGiB)
+	requested := v.ID != "" && c.restoreRecord().extendedVolumeID == v.ID // a planned volume has no ID
+	extended := requested || v.SizeGiB > max(c.request.sizes.minGiB, f.backup.sizeGiB)
 	if f.driver == driverCeph || c.awaitsExtension(v) || extended {
 		return false
 	}
@@ -86,7 +87,7 @@ func (c *creation) mayBeShort(v block.Volume) bool {
 // canAddExtension reports whether a volume may be extended beyond the requested size. A StorageClass with sparseRestore
 // states that its volumes are not files.
 func (c *creation) canAddExtension(v block.Volume) bool {
-	return !c.request.sparseRestore && c.request.sizes.has(v.SizeGiB+extensionGiB) && !c.p.notExtendable.hasAndRenew(c.request.name)
+	return !c.request.sparseRestore && c.request.sizes.has(v.SizeGiB+extensionGiB) && !c.restoreRecord().notExtendable
 }
 
 // addExtension extends a restored volume beyond the requested size. If Cinder refuses, an unused volume is deleted, and
@@ -97,7 +98,7 @@ func (c *creation) addExtension(ctx context.Context, v block.Volume, use usage) 
 		return err
 	}
 	klog.FromContext(ctx).Info("Cinder could not extend a restored volume", "volume", v.ID, "err", err)
-	c.p.notExtendable.add(c.request.name)
+	c.recordRestore(func(r *restoreRecord) { r.notExtendable = true })
 	if now, readErr := c.p.volume(ctx, v.ID); readErr == nil {
 		v = now
 	}

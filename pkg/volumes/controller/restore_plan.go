@@ -120,7 +120,7 @@ func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *
 		return 0, f.changing
 	}
 	// After a failure, only two steps show whether the volume or the backup service is the cause.
-	sparse := c.request.sparseRestore && f.oneStepRisk() == "" && !c.p.failedRestores.has(backup.id)
+	sparse := c.request.sparseRestore && f.oneStepRisk() == "" && !c.p.restores.hasFailed(backup.id)
 	oneStep := sparse || !f.version.recordsRestore()
 	if !oneStep && c.p.mayBeDeniedRestore(ctx) {
 		if oneStep, err = c.p.isDeniedRestore(ctx, backup.id); err != nil {

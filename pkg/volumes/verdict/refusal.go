@@ -32,7 +32,7 @@ func CloudFails() Remedy {
 // CinderFails returns the remedy for an operation that Cinder repeatedly accepts and then fails to complete.
 func CinderFails() Remedy {
 	return remedy(retryGrace, "`openstack --os-volume-api-version 3.3 volume message list` shows Cinder's reasons; choose another type or size, "+
-		"or your OpenStack administrator can check the backends with `openstack volume service list`")
+		"or your OpenStack administrator can check the backends with `openstack volume service list`").withKind(KindCinderFails)
 }
 
 // CinderRefuses returns the remedy for a request that Cinder rejects although the volume's status allows it. The likely
@@ -46,7 +46,7 @@ func CinderRefuses(volumeID string) Remedy {
 // NoBackupService returns the remedy for a backup that Cinder cannot start or delete because no cinder-backup answers.
 func NoBackupService() Remedy {
 	return remedy(retryGrace, "your OpenStack administrator can check with `openstack volume service list --service cinder-backup`; "+
-		"if it runs only in another zone, set the parameter availability of the VolumeSnapshotClass; a cloud without that service supports only type: snapshot")
+		"if it runs only in another zone, set the parameter availability of the VolumeSnapshotClass; a cloud without that service supports only type: snapshot").withKind(KindNoBackupService)
 }
 
 // NotDeleted returns the remedy for an object that still exists after Cinder accepted its deletion, for no visible

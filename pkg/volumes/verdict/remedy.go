@@ -10,6 +10,7 @@ import (
 
 // Remedy tells the user how to resolve a state that blocks an RPC. The zero value means that there is no advice.
 type Remedy struct {
+	Kind RemedyKind
 	// GracePeriod is how long the state may still end by itself. The user sees the remedy only after
 	// it has passed. It is 0 for a state that never ends by itself.
 	GracePeriod time.Duration
@@ -22,6 +23,22 @@ type Remedy struct {
 	Text string
 	// repairs follow Text.
 	repairs []repair
+}
+
+// RemedyKind identifies the causes that change what the driver does next.
+type RemedyKind int
+
+// The kinds. All other remedies have the zero value.
+const (
+	// KindCinderFails is the kind of CinderFails.
+	KindCinderFails RemedyKind = iota + 1
+	// KindNoBackupService is the kind of NoBackupService.
+	KindNoBackupService
+)
+
+func (r Remedy) withKind(kind RemedyKind) Remedy {
+	r.Kind = kind
+	return r
 }
 
 // repair is a part of a remedy that can interrupt something.
