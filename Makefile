@@ -43,27 +43,11 @@ RARE_GC    := env GOGC=off GOMEMLIMIT=768MiB
 GO         := $(RARE_GC) go
 TEST_FLAGS := -vet=off -timeout 40m -toolexec '$(RARE_GC)'
 
-# TEST prints a line for each package. LAB prints all that its tests see. Neither uses cached results.
+# TEST prints a line for each package. LAB prints all that its tests see. No target uses cached results (-count=1), because
+# Go's test cache does not track what a child process reads.
 SUMMARY := go tool -modfile=hack/tools/go.mod gotestsum --format=pkgname --format-hide-empty-pkg
 TEST    := $(SUMMARY) -- $(TEST_FLAGS) -count=1
 LAB     := go test $(TEST_FLAGS) -count=1 -v
-
-# Go's test cache does not track what a child process reads. STARTS_PROCESS matches code that starts one, directly or through
-# a library of Kubernetes, and `starting` lists the packages that have such code in the files that the grep flag $(1) selects.
-STARTS_PROCESS := exec\.(Command|Cmd)|os\.StartProcess|\.(Fork)?Exec\(|"k8s\.io/(utils/exec|mount-utils)"
-starting        = $(sort $(shell grep -rlE --include='*.go' $(1) '$(STARTS_PROCESS)' $(SOURCES) | sed 's|/[^/]*$$||; s|^|underlay/|'))
-
-# cacheable lists the packages among $(1) that start no process, in their own files or in a dependency of their tests.
-# Property tests read RAPID_SEED and similar variables before the cache starts tracking, so with those it lists none.
-cacheable = $(if $(filter RAPID_%,$(.VARIABLES)),,$(filter-out $(call starting),$(shell \
-	go list -e -test -f '{{.ImportPath}} {{join .Deps " "}} ' $(1) | \
-	grep -vF $(patsubst %,-e ' % ',$(call starting,--exclude='*_test.go')) | sed -n 's/^\([^ ]*\)\.test .*/\1/p')))
-
-# cached_test gives SUMMARY the command that tests the packages $(2) with the flags $(1). The cacheable packages run
-# last, and the others with -count=1.
-cached_test = --raw-command -- bash -c "status=0; $(call both_tests,$(1),$(or $(shell go list -e $(2)),$(2)),$(call cacheable,$(2))) exit \$$status"
-both_tests  = $(call json_test,$(1) -count=1,$(filter-out $(3),$(2))) $(call json_test,$(1),$(filter $(3),$(2)))
-json_test   = $(if $(2),go test -json $(TEST_FLAGS) $(1) $(2) || status=1;)
 
 # NO_CLOUD hides the shell's cloud from a command. The others start a real OpenStack for a command, unless one is up.
 NO_CLOUD     := env $(foreach name,$(filter OS_% UNDERLAY_OPENSTACK%,$(.VARIABLES)),-u $(name))
@@ -77,7 +61,7 @@ UNIT = $(shell go list ./... | grep -vE '^underlay/test/(alerts|conformance|cont
 
 # quick_test runs the packages $(1), and no labs but those on the Kubernetes of the demo.
 # The slowest of QUICK_PACKAGES start first. test/week has only a slow test, so it is not even linked.
-quick_test     = $(NO_CLOUD) UNDERLAY_LABS=demo GOGC=300 $(QUICK) $(SUMMARY) --hide-summary=skipped $(call cached_test,-short -p 4,$(1))
+quick_test     = $(NO_CLOUD) UNDERLAY_LABS=demo GOGC=300 $(QUICK) $(SUMMARY) --hide-summary=skipped -- $(TEST_FLAGS) -short -p 4 -count=1 $(1)
 QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./cli/commands/cleanup ./test/agreement ./test/servers $(filter-out underlay/test/week,$(UNIT))
 
 # importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
@@ -223,7 +207,7 @@ EXEMPT     = ^underlay/internal/testing/$(if $(CI),,$(subst $() ,,$(patsubst %,|
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 test-unit: ## All tests of packages; fails below 80 % coverage
 	@$(NO_CLOUD) GOMAXPROCS=1 GOGC=300 nice -n 5 $(SUMMARY) --format=standard-quiet \
-		$(call cached_test,-p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover,$(UNIT)) | \
+		-- $(TEST_FLAGS) -count=1 -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover $(UNIT) | \
 		go run ./hack/coverage -min 80 -only '^underlay/(cli|pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
 
 test-short: ## What make test leaves to CI: slow tests, the race detector

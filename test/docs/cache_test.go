@@ -15,7 +15,7 @@ import (
 var sampleModule = map[string]string{
 	"go.mod":  "module underlay\n\ngo 1.26.0\n",
 	"state":   "good",
-	"summary": `while [ "$1" != -- ]; do shift; done; shift; exec "$@"`, // in place of gotestsum
+	"summary": `while [ "$1" != -- ]; do shift; done; shift; exec go test -json "$@"`, // in place of gotestsum
 	"pkg/helper/helper.go": `package helper
 		import "os/exec"
 		func Check() error { return exec.Command("grep", "-q", "good", "../../state").Run() }`,
@@ -33,7 +33,7 @@ var sampleModule = map[string]string{
 
 var resultLine = regexp.MustCompile(`"Output":"(ok|FAIL) *\\tunderlay/\w+/(\w+)\\t(\(cached\))?`)
 
-func TestMakefile_CachesOnlyWithoutChildProcesses(t *testing.T) {
+func TestMakefile_UsesNoCachedResults(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, content string) {
 		file := filepath.Join(dir, name)
@@ -45,11 +45,11 @@ func TestMakefile_CachesOnlyWithoutChildProcesses(t *testing.T) {
 	for name, content := range sampleModule {
 		write(name, content)
 	}
-	// makeTest returns results such as "ok pure (cached)".
+	// makeTest returns results such as "ok pure", which ends with "(cached)" if the test did not run.
 	makeTest := func(variables ...string) (results []string, err error) {
 		command := exec.CommandContext(t.Context(), "make", append([]string{"test", "SUMMARY=sh summary"}, variables...)...)
 		command.Dir = dir
-		command.Env = slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(RAPID_|MAKE|GOFLAGS=)`).MatchString)
+		command.Env = slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(MAKE|GOFLAGS=)`).MatchString)
 		out, err := command.Output()
 		for _, match := range resultLine.FindAllStringSubmatch(string(out), -1) {
 			results = append(results, strings.TrimSpace(strings.Join(match[1:], " ")))
@@ -63,11 +63,8 @@ func TestMakefile_CachesOnlyWithoutChildProcesses(t *testing.T) {
 	}
 	write("state", "bad")
 	got, err := makeTest("PACKAGES=./...")
-	if want := []string{"FAIL direct", "FAIL indirect", "ok pure (cached)"}; err == nil || !slices.Equal(got, want) {
+	if want := []string{"FAIL direct", "FAIL indirect", "ok pure"}; err == nil || !slices.Equal(got, want) {
 		t.Errorf("after the file has changed: got %q and %v, want %q and a failure", got, err, want)
-	}
-	if got, err := makeTest("PACKAGES=./pkg/pure", "RAPID_SEED=0"); err != nil || !slices.Equal(got, []string{"ok pure"}) {
-		t.Errorf("with RAPID_SEED: got %q and %v, want a new run", got, err)
 	}
 	for _, pattern := range []string{"./misspelled", "./cli/empty/..."} {
 		if _, err := makeTest("PACKAGES=" + pattern); err == nil {

@@ -28,7 +28,7 @@ func TestMakefile_OptimizesWhatIsShipped(t *testing.T) {
 
 func TestMakefile_TestPackages(t *testing.T) {
 	out, err := runHollow(t, "make test PACKAGES=./pkg/routes")
-	if err != nil || !strings.Contains(out, "-count=1 ./pkg/routes ||") || !strings.Contains(out, "-N -l") || strings.Contains(out, "controlplane") {
+	if err != nil || !strings.Contains(out, "-count=1 ./pkg/routes ") || !strings.Contains(out, "-N -l") || strings.Contains(out, "controlplane") {
 		t.Errorf("got %v, want only the tests of pkg/routes, with the flags of the demo:\n%s", err, out)
 	}
 }
