@@ -57,7 +57,7 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 		for _, s := range t.services {
 			m.To = append(m.To, objectOf(s))
 		}
-		if !slices.ContainsFunc(m.To, p.selects) || t.isRecreatedDuplicate(transfers) {
+		if !slices.ContainsFunc(m.To, p.selects) {
 			continue
 		}
 		if !t.hasNewClusterMark {
@@ -75,16 +75,6 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 		moves = append(moves, m)
 	}
 	return moves
-}
-
-// isRecreatedDuplicate reports whether each Service of this load balancer also has a second load balancer that has
-// begun to move. If the old cluster runs an earlier release of Underlay, it creates a new load balancer when the
-// original is taken from it. That duplicate must not move.
-func (t *balancerTransfer) isRecreatedDuplicate(all []*balancerTransfer) bool {
-	notMovingYet := func(s owner.Service) bool {
-		return !slices.ContainsFunc(all, func(other *balancerTransfer) bool { return other.moveStarted && slices.Contains(other.services, s) })
-	}
-	return !t.moveStarted && !slices.ContainsFunc(t.services, notMovingYet)
 }
 
 // refuseMissingBalancers looks for selected Services of the old cluster that have an address in their status, although
@@ -116,7 +106,7 @@ func (p *planner) refuseMissingBalancers(moves []Move) (refused []Move) {
 // checkBalancerMovable returns a refusal if a property of the load balancer itself prevents the move, or "".
 func (p *planner) checkBalancerMovable(t *balancerTransfer, all []*balancerTransfer) string {
 	sameService := slices.IndexFunc(all, func(other *balancerTransfer) bool {
-		return other != t && slices.ContainsFunc(other.services, func(s owner.Service) bool { return slices.Contains(t.services, s) }) && !other.isRecreatedDuplicate(all)
+		return other != t && slices.ContainsFunc(other.services, func(s owner.Service) bool { return slices.Contains(t.services, s) })
 	})
 	switch {
 	case t.Tags == nil:
@@ -143,14 +133,6 @@ func (p *planner) checkOldClusterWillNotInterfere(t *balancerTransfer) string {
 		old := p.oldService(s)
 		if old != nil && old.DeletionTimestamp != nil && !p.Revoked {
 			return fmt.Sprintf("the old cluster is deleting Service %s", s)
-		}
-		// An earlier release of Underlay keeps using a shared load balancer as long as the load balancer has the Service's
-		// tag. If both clusters have the same --cluster-name, the move does not remove that tag. A current release can be
-		// recognized because it records on the Service which load balancer it shares.
-		isCurrentRelease := old != nil && spec.ClaimOf(spec.Input{Service: old}).SharedWith != ""
-		sharingServiceKeepsTag := s.String() != t.ownerService() && slices.Contains(t.Tags, p.New.BalancerName(s))
-		if p.oldClusterActivity != "" && sharingServiceKeepsTag && !isCurrentRelease {
-			return fmt.Sprintf("%s under the same --cluster-name, and an earlier release of Underlay would go on sharing the load balancer for %s. Upgrade it and name it with --from-kubeconfig, %s", p.oldClusterActivity, s, adviceToRevoke)
 		}
 	}
 	return ""

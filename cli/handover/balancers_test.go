@@ -303,7 +303,6 @@ func TestBalancer_Refusals(t *testing.T) {
 		"could not serve":           func(w *fixture, _ *command) { w.next.serve("web", 80, "class", "any") },
 		"has no Service shop/guest": func(w *fixture, _ *command) { share(w) },
 		"must move with it":         func(w *fixture, c *command) { share(w); *c = w.only(*c, "service/shop/web") },
-		"would go on sharing":       func(w *fixture, c *command) { share(w); *c = from(w.old.uid) },
 		"in ERROR": func(w *fixture, _ *command) {
 			w.old.stop()
 			w.cloud.SetLoadBalancerStatus(w.old.balancerID("web"), "ERROR")
@@ -487,18 +486,22 @@ func TestBalancer_GuestKeepsFormerID(t *testing.T) {
 	})
 }
 
-// An earlier release gives its Service another load balancer.
+// An interrupted handover does not move a second load balancer that the old Service has got meanwhile.
 func TestBalancer_ReplacedInTheOldCluster(t *testing.T) {
 	skip.Slow(t)
-	// Before and after the load balancer changes its cluster; repeated, because IDs come in either order.
-	for _, writes := range slices.Repeat([]int{2, 3}, 6) {
+	for _, writes := range []int{2, 3} { // before and after the load balancer changes its cluster
 		withWeb(t, "green", func(w *fixture, address string) {
 			w.next.serve("web", 80)
 			w.run(command{from: w.old, killAfter: writes})
 			w.old.stop()
 			old, web := owner.Cluster{Name: "blue", UID: w.old.uid}, owner.Service{Namespace: "shop", Name: "web"}
-			w.cloud.AddLoadBalancer(simulator.Attributes{"name": old.BalancerName(web), "tags": []string{old.Tag()}, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0]})
-			w.move(command{from: w.old})
+			second := w.cloud.AddLoadBalancer(simulator.Attributes{"name": old.BalancerName(web), "tags": []string{old.Tag()}, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0]})
+			w.run(command{from: w.old})
+			if got := w.cloud.LoadBalancer(second.ID).Tags; !slices.Equal(got, second.Tags) {
+				w.Errorf("the second load balancer has moved, and has the tags %v", got)
+			}
+			w.cloud.DeleteLoadBalancer(second.ID)
+			w.run(command{from: w.old})
 			w.next.wantServed("web", address)
 		})
 	}

@@ -26,9 +26,6 @@ type balancerTransfer struct {
 	// hasNewClusterMark is true if the load balancer is already marked as belonging to the new cluster, or as moving
 	// there.
 	hasNewClusterMark bool
-	// moveStarted is true if hasNewClusterMark is true, or if the load balancer's floating IP is already marked as moving
-	// to the new cluster.
-	moveStarted bool
 	// newName, newDescription and newTags are the values that the load balancer gets when it moves.
 	newName, newDescription string
 	newTags                 []string
@@ -70,7 +67,6 @@ func (p *planner) transfers() (all []*balancerTransfer) {
 			continue
 		}
 		t := &balancerTransfer{Balancer: b, hasNewClusterMark: p.New.Marked(b.Tags, b.Description), newListenerAndPoolTags: map[string]string{}}
-		t.moveStarted = t.hasNewClusterMark || slices.ContainsFunc(p.floatingIPsOf(b), func(f tree.FloatingIP) bool { return p.New.Arrival().Marked(nil, f.Description) })
 		if p.findServicesAndMissingTags(t); len(t.services) > 0 {
 			p.setNewDescriptionAndTags(t)
 			all = append(all, t)
@@ -180,7 +176,7 @@ func (c *Clients) preview(ctx context.Context, before cloudapi.Cloud, transfers 
 	after := cloudAfterHandover{Cloud: before, balancers: map[string]*balancerTransfer{}}
 	for _, t := range transfers {
 		movable := t.ownerService() != "" && t.Tags != nil
-		if movable && !t.hasNewClusterMark && !t.isRecreatedDuplicate(transfers) {
+		if movable && !t.hasNewClusterMark {
 			after.balancers[t.ID] = t
 		}
 	}

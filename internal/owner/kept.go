@@ -37,11 +37,8 @@ func AsCreated(description string) string {
 }
 
 // keepRequest ends the description of a floating IP while a Service requests that it be kept. The request then outlives
-// the cluster. It has the form and the place of the mark of release 0.1, so all releases parse such a description.
+// the cluster. It has the form and the place of a cluster's mark, so ParseDescription skips it.
 const keepRequest = " [underlay_keep]"
-
-// maxWithKeepRequest leaves room for KeptPrefix, because the AsKept of release 0.8 does not remove keepRequest.
-const maxWithKeepRequest = MaxName - len(KeptPrefix) + len(FloatingIPPrefix)
 
 // HasKeepRequest reports whether the description of a floating IP records that a Service requests it to be kept.
 func HasKeepRequest(description string) bool { return strings.Contains(description, keepRequest) }
@@ -54,7 +51,7 @@ func WithKeepRequest(description string, requested bool) string {
 	case HasKeepRequest(description):
 		return description
 	}
-	const most = maxWithKeepRequest - len(keepRequest)
+	const most = MaxName - len(keepRequest)
 	cluster, service := ParseDescription(description)
 	if cluster == "" {
 		return cut(description, most) + keepRequest

@@ -26,7 +26,6 @@ func TestAsKept_KeepsServiceAndMark(t *testing.T) {
 	}
 }
 
-// Release 0.8 has the same functions that read a description, and must not notice the request after a rollback.
 func TestWithKeepRequest(t *testing.T) {
 	const uid = "0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11"
 	short, long := owner.Service{Namespace: "shop", Name: "web"}, owner.Service{Namespace: strings.Repeat("n", 63), Name: strings.Repeat("s", 63)}
@@ -37,7 +36,7 @@ func TestWithKeepRequest(t *testing.T) {
 				got := owner.WithKeepRequest(plain, true)
 				name, service := owner.ParseDescription(got)
 				readsAlike := name == c.Name && c.NewServices([]owner.Service{s}).Has(service) && c.CreatedFloatingIP(s, got) == c.CreatedFloatingIP(s, plain)
-				if !owner.HasKeepRequest(got) || !readsAlike || len(owner.KeptPrefix+strings.TrimPrefix(got, owner.FloatingIPPrefix)) > owner.MaxName || owner.WithKeepRequest(got, true) != got {
+				if !owner.HasKeepRequest(got) || !readsAlike || max(len(got), len(owner.AsKept(got))) > owner.MaxName || owner.WithKeepRequest(got, true) != got {
 					t.Errorf("%q became %q", plain, got)
 				}
 				if owner.HasKeepRequest(owner.WithKeepRequest(got, false)) || owner.HasKeepRequest(owner.AsKept(got)) {

@@ -22,6 +22,5 @@ func IsManagedRule(cluster owner.Cluster, g *neutron.SecurityGroup, r *neutron.G
 
 const replyRulePrefix = "Replies for "
 
-// ReplyRuleDescription returns the description of the egress rules that a stateless group needs for replies. It is not
-// just the cluster's tag, because release 0.8.0 would delete such rules after a rollback.
+// ReplyRuleDescription returns the description of the egress rules that a stateless group needs for replies.
 func ReplyRuleDescription(cluster owner.Cluster) string { return replyRulePrefix + cluster.Tag() }
