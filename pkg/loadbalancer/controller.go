@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	cloudprovider "k8s.io/cloud-provider"
 
+	"underlay/internal/keylock"
 	"underlay/internal/telemetry"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/apply"
@@ -21,7 +22,9 @@ import (
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/identity"
-	"underlay/pkg/loadbalancer/internal/health"
+	"underlay/pkg/loadbalancer/internal/observe"
+	"underlay/pkg/loadbalancer/internal/replace"
+	"underlay/pkg/loadbalancer/internal/report"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/retry"
@@ -65,26 +68,26 @@ type Options struct {
 // Service, and calls from the service controller enqueue it and wait for the result.
 type Controller struct {
 	options      Options
-	kubernetes   kubernetes.Interface
 	listNodes    func() []*v1.Node
 	listServices func() []*v1.Service
 
 	queue     *queue
 	inventory *inventory.Inventory
+	observer  *observe.Observer
+	replacer  *replace.Replacer
 	applier   *apply.Applier
-	health    health.Tracker
-	replacer  *replacer
+	reports   *report.Cluster
+
 	adoptions retry.Adoptions
 	// pendingTagCheck makes tryBeginTagging check once whether Octavia is still adding the cluster tag to a load
 	// balancer, as requested before this process started.
-	pendingTagCheck   sync.Once
-	locks             balancerLocks
-	serviceWorkers    *workerCounter
-	services          serviceLister
-	states            stateStore
-	unready           unreadyServices
-	nodeFailures      nodeFailures
-	addressConflicts  addressConflictState
+	pendingTagCheck sync.Once
+	locks           balancerLocks
+	serviceWorkers  *workerCounter
+	services        serviceLister
+	states          stateStore
+	// addressLocks serializes the calls in guardAddresses. The key is an address or a port ID.
+	addressLocks      keylock.Locks
 	certificateCensus certificates.Census
 	certificateLister certificateLister
 	gates             *readiness.Gates
@@ -110,7 +113,7 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 ) *Controller {
 	signals.Register()
 	c := &Controller{
-		options: o, kubernetes: kube, listNodes: nodes, listServices: services,
+		options: o, listNodes: nodes, listServices: services,
 		inventory:         inventory.New(api),
 		events:            telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
 		certificateCensus: certificates.Census{Barbican: o.Certificates},
@@ -120,16 +123,25 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
 	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
 	c.queue = newQueue(c.newTask)
-	c.replacer = &replacer{
-		inventory: c.inventory, queue: c.queue, events: c.events,
-		limiter: newCreateLimiter(func(service string) { c.queue.add(service, priorityService, 0) }),
-	}
 	c.serviceWorkers = newWorkerCounter(cmp.Or(o.FrameworkWorkers, workersPerPriority))
 	c.services.list = services
 	if o.Endpoints != nil && o.Pods != nil {
 		c.gates = c.newReadinessGates(api)
 		c.options.Endpoints = c.gates.Endpoints // pods that wait only for their load balancers count as ready
 	}
+	c.observer = observe.New(observe.Options{
+		Config: o.Config, Classes: o.Classes, ClusterCIDRs: o.ClusterCIDRs,
+		Cloud: api, Inventory: c.inventory, Kubernetes: kube, Nodes: nodes,
+		Endpoints: c.options.Endpoints, LocalEndpoints: o.LocalEndpoints,
+		Certificates: o.Certificates, Secrets: o.Secrets, Census: &c.certificateCensus,
+	})
+	c.replacer = replace.New(replace.Options{
+		Config: o.Config, Observer: c.observer, Inventory: c.inventory, Events: c.events, PendingTimeout: pendingTimeout,
+		Wake: func(service string) { c.queue.add(service, priorityService, 0) },
+	})
+	c.reports = report.New(report.Options{
+		Config: o.Config, Kubernetes: kube, Events: c.events, StatusMembers: api.StatusMembers, FindSLAACAddress: c.observer.FindSLAACAddress,
+	})
 	return c
 }
 
@@ -140,7 +152,7 @@ func (c *Controller) Run(ctx context.Context) {
 	running.Go(func() { c.resyncPeriodically(ctx) })
 	c.queue.run(ctx)
 	running.Wait()
-	c.replacer.waits.Wait()
+	c.replacer.Wait()
 }
 
 func (c *Controller) newReadinessGates(api cloudapi.Cloud) *readiness.Gates {

@@ -10,6 +10,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/testing/balancertest"
 	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/certificates"
@@ -18,6 +19,7 @@ import (
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack"
+	simulator "underlay/sandbox/openstack"
 )
 
 var cipherUpdate = plan.UpdateListener{Key: tree.Key{Transport: tree.TCP, Port: 80}, Settings: tree.ListenerSettings{TLSCiphers: new("HIGH")}}
@@ -50,7 +52,7 @@ func TestTLSRollback_SuspectsFailedRequest(t *testing.T) {
 		"refused":                       {err: cloud.ErrInvalid},
 	} {
 		observed := newSharedFixture().owner
-		observed.children.Failed = tt.alreadyFailed
+		observed.Children.Failed = tt.alreadyFailed
 		var rollback tlsRollback
 		rollback.recordWrites(observed, apply.Result{Failed: cipherUpdate, Err: tt.err})
 		if got := rollback.unverified != nil; got != tt.want {
@@ -62,17 +64,17 @@ func TestTLSRollback_SuspectsFailedRequest(t *testing.T) {
 func TestTLSRollback_DeletesFailedListener(t *testing.T) {
 	sharedCases[bool]{
 		"settings were rejected":   {nil, true},
-		"amphora does not respond": {func(f *sharedFixture) { f.owner.health.Unresponsive = true }, false},
+		"amphora does not respond": {func(f *sharedFixture) { f.owner.Health.Unresponsive = true }, false},
 		"load balancer is pending": {func(f *sharedFixture) { f.old.Provisioning = tree.PendingUpdate }, false},
-		"child is pending":         {func(f *sharedFixture) { f.owner.children.Pending = 1 }, false},
+		"child is pending":         {func(f *sharedFixture) { f.owner.Children.Pending = 1 }, false},
 		"on a standby": {func(f *sharedFixture) {
-			f.owner.actual.Balancer, f.owner.assigned.Standby = f.next, []*tree.Balancer{f.old}
+			f.owner.Actual.Balancer, f.owner.Assigned.Standby = f.next, []*tree.Balancer{f.old}
 		}, false},
 	}.runWithController(t, func(_ *testing.T, f *sharedFixture, c *Controller) bool {
 		f.old.Listeners[0].Provisioning = tree.Failed
 		rollback := tlsRollback{unverified: cipherUpdate, before: &tree.Balancer{ID: f.old.ID}}
-		state := c.newServiceState(f.owner.kube.Service)
-		rollback.prepareUndoIfFailed(f.owner, &state.certificates, f.reconcile.attempts.memory)
+		state := c.newServiceState(f.owner.Kube.Service)
+		rollback.prepareUndoIfFailed(f.owner, state.memory.Certificates(), f.reconcile.attempts.memory)
 		return rollback.undo != nil
 	})
 }
@@ -101,17 +103,17 @@ func TestSetCreateFallbacks_GivesUpAddress(t *testing.T) {
 func TestCheckBackoff_PostponesBalancerUpdate(t *testing.T) {
 	sharedCases[bool]{
 		"healthy":        {nil, false},
-		"child in ERROR": {func(f *sharedFixture) { f.owner.children.Failed = true }, true},
-		"guest":          {func(f *sharedFixture) { f.owner.children.Failed, f.owner.actual.Owned = true, false }, false},
-		"cleanup":        {func(f *sharedFixture) { f.owner.children.Failed, f.owner.kube.cleaningUp = true, true }, false},
-		"previous one":   {func(f *sharedFixture) { f.owner.children.Failed, f.owner.actual.Balancer = true, f.next }, false},
+		"child in ERROR": {func(f *sharedFixture) { f.owner.Children.Failed = true }, true},
+		"guest":          {func(f *sharedFixture) { f.owner.Children.Failed, f.owner.Actual.Owned = true, false }, false},
+		"cleanup":        {func(f *sharedFixture) { f.owner.Children.Failed, f.owner.Kube.CleaningUp = true, true }, false},
+		"previous one":   {func(f *sharedFixture) { f.owner.Children.Failed, f.owner.Actual.Balancer = true, f.next }, false},
 	}.run(t, func(f *sharedFixture) bool {
-		return f.reconcile.attempts.checkBackoff(f.owner, plan.UpdateLoadBalancer{ID: f.old.ID}) != nil
+		return f.reconcile.attempts.Check(f.owner, plan.UpdateLoadBalancer{ID: f.old.ID}) != nil
 	})
 }
 
 func TestRecordDone_DelaysRemovalOfSecurityGroup(t *testing.T) {
-	removal, leave := plan.SetMembers{Removed: []tree.Target{{Address: testNodeIP}}}, plan.SetPortGroups{Remove: []string{"group"}}
+	removal, leave := plan.SetMembers{Removed: []tree.Target{{Address: balancertest.NodeIP}}}, plan.SetPortGroups{Remove: []string{"group"}}
 	for name, tt := range map[string]struct {
 		steps []step.Step // all but the last are done
 		want  bool
@@ -146,7 +148,7 @@ func TestHandleStepFailure_ChoosesBackoff(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newSharedFixture()
-			c, _ := f.newController(t)
+			c := f.newController(t)
 			waits := c.handleStepFailure(t.Context(), f.reconcile, f.owner, tt.step, tt.err).wait != nil
 			if backoff := f.reconcile.state.retries.End(true); waits != tt.waits || backoff != tt.backoff {
 				t.Errorf("%s: got waits: %t, backoff %v, want %t, %v", name, waits, backoff, tt.waits, tt.backoff)
@@ -159,7 +161,7 @@ func TestHandleStepFailure_ChoosesBackoff(t *testing.T) {
 func TestHandleStepFailure_PostponesCertificateDeletion(t *testing.T) {
 	sharedCases[bool]{
 		"Service exists": {nil, true},
-		"cleanup":        {func(f *sharedFixture) { f.owner.kube.cleaningUp = true }, false},
+		"cleanup":        {func(f *sharedFixture) { f.owner.Kube.CleaningUp = true }, false},
 	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) bool {
 		c.handleStepFailure(t.Context(), f.reconcile, f.owner, plan.DeleteCertificate{}, errTest)
 		return errors.Is(f.reconcile.state.retries.StepHeld(plan.DeleteCertificate{}), plan.ErrPostponed)
@@ -169,7 +171,7 @@ func TestHandleStepFailure_PostponesCertificateDeletion(t *testing.T) {
 func TestTLSRollback_DelaysRejectedSettings(t *testing.T) {
 	sharedCases[bool]{
 		"on a standby": {func(f *sharedFixture) {
-			f.owner.actual.Balancer, f.owner.assigned.Standby = f.next, []*tree.Balancer{f.old}
+			f.owner.Actual.Balancer, f.owner.Assigned.Standby = f.next, []*tree.Balancer{f.old}
 		}, true},
 		"settings did not change": {func(f *sharedFixture) { f.reconcile.state.tls.before = f.old }, false},
 	}.run(t, func(f *sharedFixture) bool {
@@ -182,8 +184,10 @@ func TestTLSRollback_DelaysRejectedSettings(t *testing.T) {
 }
 
 func TestTLSRollback_StaysPendingUntilSent(t *testing.T) {
-	state := serviceState{tls: tlsRollback{undo: cipherUpdate}}
-	if state.handleTLSFailures(newSharedFixture().owner); state.tls.undo == nil {
+	f := newSharedFixture()
+	state := f.reconcile.state
+	state.tls.undo = cipherUpdate
+	if state.handleTLSFailures(f.owner); state.tls.undo == nil {
 		t.Error("the rollback was dropped")
 	}
 }
@@ -200,18 +204,18 @@ func TestRejectedUpdate_DelaysCertificateOrStep(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newSharedFixture()
-			c, sim := f.newController(t)
-			c.options.Certificates = cloudtest.Client(t, sim, openstack.New, openstack.Options{})
-			state, update := c.newServiceState(f.owner.kube.Service), cipherUpdate
+			api := cloudtest.Client(t, cloudtest.New(simulator.Options{}), openstack.New, openstack.Options{})
+			c := New(api, nil, nil, nil, nil, Options{Certificates: api})
+			state, update := c.newServiceState(f.owner.Kube.Service), cipherUpdate
 			for _, digest := range []string{"previous", "renewed"} {
-				certificate := tree.Certificate{Name: owner.CertificateName(f.owner.desired.Service), Owner: testCluster.Tag(), Secret: "tls", Digest: digest}
+				certificate := tree.Certificate{Name: owner.CertificateName(f.owner.Desired.Service), Owner: balancertest.Cluster.Tag(), Secret: "tls", Digest: digest}
 				ref, err := c.options.Certificates.StoreCertificate(t.Context(), certificate, []byte(digest))
 				if err != nil {
 					t.Fatal(err)
 				}
 				update.Settings.DefaultTLSContainerRef = &ref
 			}
-			if all, err := state.certificates.Stored(t.Context(), testCluster, true); len(all) != 2 {
+			if all, err := state.memory.Certificates().Stored(t.Context(), balancertest.Cluster, true); len(all) != 2 {
 				t.Fatalf("got certificates %v, %v, want two", all, err)
 			}
 			if tt.err == nil {

@@ -26,25 +26,9 @@ func (c *Controller) EndpointsChanged(namespace, name string) {
 		return
 	}
 	local := known.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal
-	if local && !known.ignoresLocalPods || c.needsEndpoints(known.service) {
+	if local && !known.ignoresLocalPods || c.observer.NeedsEndpoints(known.service) {
 		c.queue.add(keyOf(known.service), priorityPods, debounce)
 	}
-}
-
-// needsEndpoints reports whether the Service's pool members depend on its pods with any provider. That is true in two
-// cases:
-//   - The pods are the members.
-//   - The Service has externalTrafficPolicy Local and a node is being removed. That node gets new connections only while
-//     it has pods of the Service.
-func (c *Controller) needsEndpoints(service *v1.Service) bool {
-	if spec.UsesPodMembers(service) {
-		return true
-	}
-	return usesNodesWithLocalPolicy(service) && c.anyNodeBeingRemoved()
-}
-
-func (c *Controller) anyNodeBeingRemoved() bool {
-	return slices.ContainsFunc(c.listNodes(), func(n *v1.Node) bool { return spec.Draining(n) && !spec.Down(n) })
 }
 
 // SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
@@ -107,7 +91,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	}
 	deleted := func(object any) {
 		if name, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil {
-			c.nodeFailures.forget(name)
+			c.observer.NodeDeleted(name)
 		}
 		changed(object)
 	}
@@ -117,7 +101,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 		if !ok || !currentOK {
 			return
 		}
-		c.nodeFailures.observe(old, current)
+		c.observer.NodeUpdated(old, current)
 		if c.nodeChangeAffectsMembers(old, current) {
 			changed(current)
 		}
@@ -143,7 +127,7 @@ func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	if was.Condition != is.Condition || was.Departure != is.Departure || spec.Excluded(old) != spec.Excluded(current) {
 		return true
 	}
-	if nodestate.NotReady(old) != nodestate.NotReady(current) && c.anyNodeBeingRemoved() {
+	if nodestate.NotReady(old) != nodestate.NotReady(current) && c.observer.AnyNodeBeingRemoved() {
 		return true
 	}
 	if old.Labels[v1.LabelTopologyZone] != current.Labels[v1.LabelTopologyZone] {

@@ -2,7 +2,6 @@ package loadbalancer
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,10 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/internal/replace"
+	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -76,55 +78,56 @@ func (c *Controller) previewServices(ctx context.Context, services []*v1.Service
 	listed := c.services.currentSnapshot()
 	previews := make([]Preview, len(services))
 	workqueue.ParallelizeUntil(ctx, workersPerPriority, len(services), func(i int) {
-		state := c.newServiceState(services[i])
-		kube := c.newKubeState(state, cluster, listed, c.readBackends(ctx, state.service), began)
-		kube.cleaningUp = !assign.Wants(state.service)
-		previews[i] = c.previewService(ctx, state, kube, checkRecreation)
+		subject := observe.Subject{Service: services[i], Cluster: cluster, Services: listed.all, CleaningUp: !assign.Wants(services[i]), Since: began}
+		previews[i] = c.previewService(ctx, subject, checkRecreation)
 	})
 	return previews, context.Cause(ctx)
 }
 
-func (c *Controller) previewService(ctx context.Context, state *serviceState, kube kubeState, checkRecreation bool) Preview {
-	p := Preview{Service: spec.ServiceOf(kube.Service)}
-	observed, err := c.observeWithoutWrites(ctx, state, kube)
+func (c *Controller) previewService(ctx context.Context, subject observe.Subject, checkRecreation bool) Preview {
+	p := Preview{Service: spec.ServiceOf(subject.Service)}
+	memory := c.observer.NewMemory(subject.Service, &retry.Memory{})
+	observed, err := c.observeWithoutWrites(ctx, memory, subject)
 	if observed != nil {
-		p.BalancerID = observed.balancerID()
+		p.BalancerID = observed.BalancerID()
 	}
 	if err != nil {
 		p.Err = err
 		return p
 	}
-	if !kube.cleaningUp {
-		p.HeldBack = observed.intent.HeldBack()
-		c.assessRepair(ctx, state, observed)
-		if p.Repair = observed.replacementProgress; observed.brokenErr != nil {
-			p.Repair = observed.brokenErr.Error()
-		}
+	assessment := c.replacer.Assess(ctx, &replace.History{}, observed)
+	impact := assessment.Impact()
+	if p.Repair = impact.Progress; impact.BrokenErr != nil {
+		p.Repair = impact.BrokenErr.Error()
 	}
-	if checkRecreation && !kube.cleaningUp {
-		p.RecreationErr = c.checkRecreation(ctx, state, observed)
+	if assessment.Action != repair.Keep {
+		impact.BrokenErr = nil // the planned steps repair the load balancer
 	}
-	if desired := &observed.desired; observed.reliableValues.Ranges {
+	observed.AddRepair(impact)
+	if !subject.CleaningUp {
+		p.HeldBack = observed.Intent.HeldBack()
+	}
+	if checkRecreation && !subject.CleaningUp {
+		p.RecreationErr = c.observer.CheckRecreation(ctx, memory, observed)
+	}
+	if desired := &observed.Desired; observed.ReliableValues.Ranges {
 		p.Clients, p.ClientLimit = map[tree.Key]access.Admission{}, desired.ClientLimit
 		groups := access.DesiredGroup(desired.SecurityGroup)
 		for _, l := range lists.Pointers(desired.Balancer.Listeners) {
 			p.Clients[l.Key()] = access.Admitted(&desired.Balancer, l, groups)
 		}
 	}
-	p.Warnings = observed.notices
-	for _, n := range observed.notices {
+	p.Warnings = observed.Notices
+	for _, n := range observed.Notices {
 		p.Notices = append(p.Notices, n.Message)
 	}
-	if observed.canPlanFully() {
-		p.Steps = observed.planSteps()
+	if observed.CanPlanFully() {
+		p.Steps = observed.PlanSteps()
 	} else {
-		p.Steps = slices.Concat(observed.restrictionAndMemberSteps())
+		p.Steps = slices.Concat(observed.RestrictionAndMemberSteps())
 	}
-	p.Steps = slices.Concat(p.Steps, lists.Map(observed.unusedBalancersToDelete(), deleteUnusedBalancerStep), observed.repair.outlineSteps())
-	if observed.repair.Action != repair.Keep {
-		observed.brokenErr = nil // the planned steps repair the load balancer
-	}
-	p.Err = observed.blockingError()
+	p.Steps = slices.Concat(p.Steps, assessment.Outline())
+	p.Err = observed.BlockingError()
 	return p
 }
 
@@ -135,39 +138,25 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 	if err != nil {
 		return err
 	}
-	state := c.newServiceState(service)
-	observed, err := c.observeWithoutWrites(ctx, state, c.newKubeState(state, cluster, c.services.currentSnapshot(), c.readBackends(ctx, service), time.Now().Add(-maxListAge)))
-	switch {
-	case err != nil:
-		return err
-	case observed.actual.Balancer == nil || !observed.usesBalancer():
-		return errNotManagedByCluster
-	}
-	all, err := c.observeSharingServices(ctx, observed)
+	subject := observe.Subject{Service: service, Cluster: cluster, Services: c.services.currentSnapshot().all, Since: time.Now().Add(-maxListAge)}
+	observed, err := c.observeWithoutWrites(ctx, c.observer.NewMemory(service, &retry.Memory{}), subject)
 	if err != nil {
 		return err
 	}
-	if exposed := lists.Find(all, (*observation).isInternalButExposed); exposed != nil {
-		return serviceWouldBreakError(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
-	}
-	decision, err := c.decideRepair(ctx, state, observed, all, true)
-	if err == nil && decision.Action == repair.Keep {
-		return decision.replacement.unsafeErr
-	}
-	return err
+	return c.replacer.CheckDeletion(ctx, observed)
 }
 
 // observeWithoutWrites reads a Service's actual state and computes its desired state, without changing anything.
-func (c *Controller) observeWithoutWrites(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
-	buildDesired := c.buildDesiredState
-	if kube.cleaningUp {
-		buildDesired = c.buildCleanupState
-	} else if err := c.validateNewService(kube); err != nil {
-		return nil, err
+func (c *Controller) observeWithoutWrites(ctx context.Context, memory *observe.Memory, subject observe.Subject) (*observe.Observation, error) {
+	kube := c.observer.KubeState(subject, c.observer.ReadBackends(ctx, subject.Service))
+	if !subject.CleaningUp {
+		if err := c.states.validateNewService(kube); err != nil {
+			return nil, err
+		}
 	}
-	observed, err := c.readActualState(ctx, state, kube)
+	observed, err := c.observer.ReadActual(ctx, memory, kube)
 	if err != nil {
 		return nil, err
 	}
-	return observed, buildDesired(ctx, state, observed)
+	return observed, c.observer.AddDesired(ctx, memory, observed)
 }

@@ -3,7 +3,6 @@ package loadbalancer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +12,8 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/cloud"
 	"underlay/internal/keylock"
+	"underlay/pkg/loadbalancer/internal/report"
+	"underlay/pkg/loadbalancer/retry"
 )
 
 const (
@@ -166,13 +167,13 @@ func (q *queue) removeWaiter(key string, done chan taskResult) {
 	}
 }
 
-// hasWaiters reports whether any caller of submit is waiting for the Service's running reconcile (current), or for the
-// reconcile queued after it (next). Call hasWaiters only while the Service's task is running.
-func (q *queue) hasWaiters(key string) (current, next bool) {
+// waiters reports whether any caller of submit is waiting for the Service's running reconcile, or for the reconcile
+// queued after it. Call waiters only while the Service's task is running.
+func (q *queue) waiters(key string) report.Waiters {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
-	return len(e.current.waiters) > 0, e.next != nil && len(e.next.waiters) > 0
+	return report.Waiters{Current: len(e.current.waiters) > 0, Next: e.next != nil && len(e.next.waiters) > 0}
 }
 
 // run processes tasks until ctx is canceled, and returns when all its goroutines have exited.
@@ -278,7 +279,7 @@ func (q *queue) finishTask(key string, result taskResult) {
 	case len(e.current.waiters) == 0 && e.retries < maxRetries:
 		e.requeueAfter(backoff.Delay(firstRetryDelay, resyncPeriod, e.retries))
 		e.retries++
-	case isOutage(result.err):
+	case retry.IsOutage(result.err):
 		e.requeueAfter(outageRetryPeriod - time.Since(q.created)%outageRetryPeriod) // retry all Services at once, so that they share list calls
 	}
 	if result.requeueAfter > 0 && result.requeueAfter < resyncPeriod {
@@ -288,11 +289,6 @@ func (q *queue) finishTask(key string, result taskResult) {
 	e.task = nil
 	e.busy = false
 	q.schedule(key, e)
-}
-
-// isOutage reports whether a reconcile has failed because the cloud did not answer, or answered that it is down.
-func isOutage(err error) bool {
-	return errors.Is(err, cloud.ErrUnavailable) || errors.Is(err, cloud.ErrAmbiguous)
 }
 
 func (e *queueEntry) requeueAfter(after time.Duration) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/cloud-provider/service/helpers"
 	"k8s.io/klog/v2"
 
@@ -99,7 +98,7 @@ func (t *task) beginCleanup() *reconcile {
 	case listed != nil && movedToOtherClass(listed):
 		state = c.newServiceState(listed)
 	}
-	if state == nil || services.needsBalancer(state.service) {
+	if state == nil || services.needsBalancer(state.service()) {
 		return nil
 	}
 	// Stop postponing API calls, because the cleanup is the last chance to make them.
@@ -136,11 +135,9 @@ func (t *task) beginEnsure() *reconcile {
 		}
 		state = c.newServiceState(listed)
 		c.states.trackService(state)
-		// If the load balancer is stuck, the first reconcile after a restart sets no condition for pendingTimeout.
-		if condition := readyConditionOf(listed); condition != nil && condition.Status != metav1.ConditionTrue {
-			state.setNotReadyMetric(condition.Reason)
-		}
+		state.reporter.RestoreMetrics()
 	}
+	state.reporter.BeginReconcile()
 	return newReconcile(state, t.request)
 }
 

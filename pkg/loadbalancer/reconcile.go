@@ -7,6 +7,8 @@ import (
 
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/internal/observe"
+	"underlay/pkg/loadbalancer/internal/replace"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
@@ -26,7 +28,7 @@ type reconcile struct {
 	// backends holds the nodes and endpoints. After the reconcile's first write, they are read again only if the Service
 	// is edited, backendsStale is set or lostNodeWhileCreating is true; any other change to them enqueues a new reconcile.
 	// backendsStale is set after a node has left, and after a failover or replacement job, which can be slow.
-	backends      backends
+	backends      observe.Backends
 	backendsStale bool
 	// writtenPods holds, by port, the members that were written from newer endpoints than those in backends.
 	writtenPods map[tree.Key][]tree.Member
@@ -42,10 +44,6 @@ type reconcile struct {
 	adoptingID string
 	// startedRepair is true once this reconcile has started a job for a failover or a replacement.
 	startedRepair bool
-	// restoredSecurityGroup is true once this reconcile has recorded the event SecurityGroupRestored.
-	restoredSecurityGroup bool
-	// backendsChanged is true once this reconcile has seen a change of the desired members or their ports.
-	backendsChanged bool
 	// requeueAt is when the Service must be reconciled again, or zero.
 	requeueAt time.Time
 }
@@ -53,12 +51,11 @@ type reconcile struct {
 // job is a list of planned API calls (steps) that is being executed.
 type job struct {
 	apply.Progress
-	observed *observation
+	observed *observe.Observation
 	steps    []step.Step
-	// isRepair is true if the job is part of a failover or a load balancer replacement.
-	// noWait is true if the job ends as soon as Octavia has accepted a write, without waiting for the result.
-	isRepair, noWait bool
-	began            time.Time
+	// repair is set if the job is part of a failover or a load balancer replacement.
+	repair *replace.Job
+	began  time.Time
 }
 
 func newReconcile(state *serviceState, req request) *reconcile {
@@ -81,14 +78,14 @@ type iterationResult struct {
 	// observed is the state after all writes. It is set only when the reconcile has no runnable steps left.
 	// err explains why the desired state was not reached.
 	// The reconcile ends if either field is set.
-	observed *observation
+	observed *observe.Observation
 	err      error
 }
 
 func nextIteration() iterationResult         { return iterationResult{} }
 func waitResult(w waitFunc) iterationResult  { return iterationResult{wait: w} }
 func failedResult(err error) iterationResult { return iterationResult{err: err} }
-func finishedResult(observed *observation, failure error) iterationResult {
+func finishedResult(observed *observe.Observation, failure error) iterationResult {
 	return iterationResult{observed: observed, err: failure}
 }
 
@@ -106,6 +103,7 @@ func (c *Controller) iterateUntilDoneOrBlocked(ctx context.Context, r *reconcile
 			outcome = c.advanceJob(ctx, r)
 		default:
 			outcome = iterate(ctx, r)
+			c.requeueAfterConflict(r.state)
 		}
 	}
 	if outcome.isFinal() {
@@ -136,11 +134,17 @@ func (r *reconcile) requeueAfter(delay time.Duration) {
 	}
 }
 
-// forgetFailedSteps clears the backoff of steps that ended in ERROR or had no effect. It is called after a failover or
-// a replacement, because these steps might succeed on the new amphorae.
-func (r *reconcile) forgetFailedSteps() {
-	r.state.retries.Release(func(err error) bool { return errors.Is(err, errLeftInError) || errors.Is(err, errNoEffect) })
-	r.attempts.resetSuccessCounts()
+// followRepair updates the Service's backoffs after a job of a failover or a replacement. It reports whether the job has a
+// failed step that needs no further handling.
+func (r *reconcile) followRepair(outcome replace.Outcome) (handled bool) {
+	for _, deletion := range outcome.Deletions {
+		r.state.retries.Hold(retry.Key(deletion), plan.ErrPostponed, retry.Lacking)
+	}
+	if outcome.NewAmphorae {
+		r.state.retries.Release(func(err error) bool { return errors.Is(err, errLeftInError) || errors.Is(err, errNoEffect) })
+		r.attempts.resetSuccessCounts()
+	}
+	return outcome.Handled
 }
 
 // handleReadError handles an error from reading the cloud. If outdated cached lists might be the cause, it starts
@@ -154,11 +158,11 @@ func (r *reconcile) handleReadError(err error) iterationResult {
 }
 
 // startRegularJob starts a job for regular steps, which are not part of a failover or a replacement. See startJob.
-func (c *Controller) startRegularJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
+func (c *Controller) startRegularJob(r *reconcile, observed *observe.Observation, steps []step.Step) iterationResult {
 	return c.startJob(r, &job{observed: observed, steps: steps})
 }
 
-// startJob makes job the reconcile's current job, which converge then applies.
+// startJob makes job the reconcile's current job, which iterateUntilDoneOrBlocked then applies.
 //
 // If the reconcile does not yet hold the lock of the load balancer that the job changes, startJob requests the lock and
 // discards the job instead. Another Service can change the load balancer before the lock is granted, so the next
@@ -166,10 +170,10 @@ func (c *Controller) startRegularJob(r *reconcile, observed *observation, steps 
 func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	observed, steps := job.observed, job.steps
 	r.attempts.planCount++
-	if r.attempts.planCount > 32+8*len(observed.kube.Service.Spec.Ports)+len(observed.kube.Nodes) {
+	if r.attempts.planCount > 32+8*len(observed.Kube.Service.Spec.Ports)+len(observed.Kube.Nodes) {
 		return failedResult(errors.New("the load balancer keeps changing"))
 	}
-	if target := observed.targetBalancerID(steps); target != r.lock.balancerID() {
+	if target := observed.TargetBalancerID(steps); target != r.lock.balancerID() {
 		c.unlockBalancer(r)
 		if target != "" {
 			return waitResult(c.lockBalancer(r, target))
@@ -178,17 +182,17 @@ func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	r.pending.since = time.Time{}
 	isEdited := r.state.newEditDetector()
 	planned := apply.Job{
-		Actual: &observed.actual, Steps: steps, Certificates: &r.state.certificates, NoWait: job.noWait,
-		Urgent:   spec.UsesPodMembers(observed.kube.Service),
-		Obsolete: func() bool { return !observed.kube.cleaningUp && isEdited(c.services.currentSnapshot()) },
+		Actual: &observed.Actual, Steps: steps, Certificates: r.state.memory.Certificates(), NoWait: job.repair != nil && job.repair.NoWait,
+		Urgent:   spec.UsesPodMembers(observed.Kube.Service),
+		Obsolete: func() bool { return !observed.Kube.CleaningUp && isEdited(c.services.currentSnapshot()) },
 		Preempted: func() bool {
-			return r.attempts.planCount <= maxReplansAfterNodeLoss && anyNodeBecameUnusable(observed.kube.Nodes, c.listNodes())
+			return r.attempts.planCount <= maxReplansAfterNodeLoss && anyNodeBecameUnusable(observed.Kube.Nodes, c.listNodes())
 		},
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
 			return c.guardAddresses(ctx, observed, s, c.withCleanupCheck(observed, call))
 		},
 	}
-	if !job.isRepair {
+	if job.repair == nil {
 		planned.RefreshMembers = func(ctx context.Context, s plan.SetMembers) plan.SetMembers {
 			return c.drainStoppedPods(ctx, r, observed, s)
 		}
@@ -215,13 +219,13 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 		r.requeueAfter(debounce)
 	}
 	r.state.tls.recordWrites(job.observed, result)
-	r.state.securityGroup.recordWrites(job.observed, result)
-	r.backendsStale = result.Preempted || job.isRepair && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
-	c.updateHealthFromJob(job, result)
+	r.state.reporter.NoteWrites(job.observed, result)
+	r.backendsStale = result.Preempted || job.repair != nil && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
+	c.observer.RecordJobResult(job.observed, job.steps, result)
 	switch {
 	case ctx.Err() != nil:
 		return failedResult(errStopping)
-	case job.isRepair && c.replacer.recordRepairJobResult(r, job, result):
+	case job.repair != nil && r.followRepair(c.replacer.RecordResult(job.repair, job.began, result)):
 		return nextIteration()
 	case plan.PreparesSubstitute(result.Failed) && plan.DelaysRemoval(job.steps) && !errors.Is(result.Err, apply.ErrOutdated):
 		return r.postponeSubstitutes(job.steps)
@@ -231,18 +235,4 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 		return failedResult(result.Err)
 	}
 	return nextIteration()
-}
-
-// updateHealthFromJob tells the health tracker how long the job waited for Octavia, and whether it attempted a failover.
-func (c *Controller) updateHealthFromJob(job *job, result apply.Result) {
-	target := job.observed.targetBalancerID(job.steps)
-	if target == "" || target != job.observed.balancerID() {
-		return
-	}
-	if result.Waited > 0 {
-		c.health.RecordPending(target, result.Waited)
-	}
-	if hasStep[plan.FailoverLoadBalancer](result.Done) || step.Is[plan.FailoverLoadBalancer](result.Failed) {
-		c.health.RecordFailover(job.observed.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/observe"
+	"underlay/pkg/loadbalancer/internal/replace"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
 )
@@ -40,7 +42,7 @@ var (
 	// load balancer.
 	probeBackoff        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
 	createBackoff       = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
-	urgentCreateBackoff = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
+	urgentCreateBackoff = retry.Schedule{First: replace.UrgentBackoff.First, Limit: 5 * time.Minute}
 )
 
 // attempts tracks the steps that one reconcile has tried, in order to limit retries.
@@ -62,19 +64,19 @@ func newAttempts(memory *retry.Memory) attempts {
 }
 
 // resetSuccessCounts resets the count of each step's successes. Call it when the Service or its amphorae have changed, so
-// that checkBackoff does not mistake a repeated step for one that has no effect.
+// that Check does not mistake a repeated step for one that has no effect.
 func (a *attempts) resetSuccessCounts() { clear(a.successCounts) }
 
-// runnableSteps returns the steps that can run now, and an error that explains why the other steps are blocked.
-func (a *attempts) runnableSteps(observed *observation, steps []step.Step) ([]step.Step, error) {
-	run, failures := plan.Runnable(steps, &observed.actual, func(s step.Step) error { return a.checkBackoff(observed, s) })
+// Runnable returns the steps that can run now, and an error that explains why the other steps are blocked.
+func (a *attempts) Runnable(observed *observe.Observation, steps []step.Step) ([]step.Step, error) {
+	run, failures := plan.Runnable(steps, &observed.Actual, func(s step.Step) error { return a.Check(observed, s) })
 	return run, cloud.Join(failures...)
 }
 
-// checkBackoff returns an error if the step must not run now, for example because it failed recently. It also starts a
+// Check returns an error if the step must not run now, for example because it failed recently. It also starts a
 // backoff for a step that repeatedly succeeds without any effect.
-func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
-	if observed.children.Failed && observed.updatesOwnBalancer(s) {
+func (a *attempts) Check(observed *observe.Observation, s step.Step) error {
+	if observed.Children.Failed && updatesOwnBalancer(observed, s) {
 		return plan.ErrPostponed // a failed update would put the whole load balancer into ERROR, making it immutable
 	}
 	if err := a.memory.StepHeld(s); err != nil || len(a.successCounts) == 0 {
@@ -89,7 +91,7 @@ func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 		return nil
 	}
 	why := errNoEffect
-	if observed.children.Failed {
+	if observed.Children.Failed {
 		why = errLeftInError
 	}
 	err := fmt.Errorf("%s: %w", s, why)
@@ -97,12 +99,19 @@ func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 	return err
 }
 
+// Held returns how often the step has failed, and an error if it is backing off.
+func (a *attempts) Held(s step.Step) (failures int, err error) {
+	err = a.memory.StepHeld(s)
+	failures, _ = a.memory.Failures(retry.Key(s))
+	return failures, err
+}
+
 // updatesOwnBalancer reports whether s is an UpdateLoadBalancer step for a load balancer that the Service owns. It
 // returns false during a cleanup.
-func (observed *observation) updatesOwnBalancer(s step.Step) bool {
+func updatesOwnBalancer(observed *observe.Observation, s step.Step) bool {
 	update, ok := s.(plan.UpdateLoadBalancer)
-	stays := observed.actual.Owned && !observed.kube.cleaningUp
-	return ok && stays && update.ID == observed.balancerID()
+	stays := observed.Actual.Owned && !observed.Kube.CleaningUp
+	return ok && stays && update.ID == observed.BalancerID()
 }
 
 // setCreateFallbacks simplifies the job's request to create a load balancer, if that request has failed before. The

@@ -53,7 +53,7 @@ func hasOlderResourceVersion(version, than *v1.Service) bool {
 // deleteEventWaitFunc returns a function that gives ServiceHandler time to record why the Service is missing from the
 // informer's cache. It returns nil if no wait is needed, or this reconcile has already waited.
 func (c *Controller) deleteEventWaitFunc(r *reconcile) waitFunc {
-	service := r.state.service
+	service := r.state.service()
 	_, known := c.states.wasDeleted(service)
 	listed := c.services.currentSnapshot().versionOf(service) != nil
 	if known || listed || r.pending.awaitedDeleteEvent {
@@ -67,7 +67,7 @@ func (c *Controller) deleteEventWaitFunc(r *reconcile) waitFunc {
 // again, abortCleanup drops the Service's in-memory state.
 func (c *Controller) abortCleanup(ctx context.Context, state *serviceState) {
 	state.retries.End(false)
-	if c.services.currentSnapshot().needsBalancer(state.service) {
+	if c.services.currentSnapshot().needsBalancer(state.service()) {
 		return
 	}
 	klog.FromContext(ctx).Info("The Service is gone, but was not seen to end, as after a restore of etcd. Its objects in the cloud are kept")

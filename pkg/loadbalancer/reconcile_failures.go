@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
@@ -17,6 +16,8 @@ import (
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/observe"
+	"underlay/pkg/loadbalancer/internal/replace"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
@@ -24,13 +25,13 @@ import (
 )
 
 // handleStepFailure decides when a failed step is retried: in the next iteration, in the next reconcile, or after a backoff.
-func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observed *observation, s step.Step, err error) iterationResult {
+func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observed *observe.Observation, s step.Step, err error) iterationResult {
 	log := klog.FromContext(ctx)
 	log.V(2).Info("A step failed", "err", err)
 	state := r.state
 	if refs := plan.Refs(s); len(refs) > 0 && errors.Is(err, cloud.ErrInvalid) {
-		state.certificates.Forget()
-		if state.certificates.Blame(refs, err, retry.ScheduleOf(err)) {
+		state.memory.Certificates().Forget()
+		if state.memory.Certificates().Blame(refs, err, retry.ScheduleOf(err)) {
 			return nextIteration()
 		}
 	}
@@ -43,12 +44,12 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 		}
 	case plan.DeleteCertificate:
 		if errors.Is(err, certificates.ErrNotDeletable) {
-			c.events.Event(state.service, signals.CertificateLeft, s.Ref, fmt.Sprintf(
+			c.events.Event(state.service(), signals.CertificateLeft, s.Ref, fmt.Sprintf(
 				"Cannot delete the old certificate %s of Secret %s from Barbican: %s. See docs/reference/events.md#certificateleft",
 				s.Ref, s.Secret, cloud.Text(err)))
 			return nextIteration()
 		}
-		if !observed.kube.cleaningUp {
+		if !observed.Kube.CleaningUp {
 			log.Error(err, "Cannot delete an old certificate from Barbican; will retry")
 			return r.backOff(log, s, plan.ErrPostponed, retry.Lacking)
 		}
@@ -59,14 +60,14 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 		}
 	case plan.SetMembers:
 		if errors.Is(err, cloud.ErrQuota) {
-			state.memberQuotaAt = time.Now()
-			if observed.desired.Selection.HasOptionalMembers {
+			state.memory.RecordMemberQuota()
+			if observed.Desired.Selection.HasOptionalMembers {
 				return nextIteration() // the next plan omits them
 			}
 		}
 		if partial, ok := errors.AsType[*apply.PartialError](err); ok {
-			c.events.Event(state.service, signals.MembersRefused, partial.Error(), partial.Error())
-			state.refusedMembers = state.refusedMembers.Union(sets.New(partial.Invalid...))
+			c.events.Event(state.service(), signals.MembersRefused, partial.Error(), partial.Error())
+			state.memory.RecordRefusedMembers(partial.Invalid)
 		}
 	}
 	return r.backOff(log, s, err, retry.ScheduleOf(err))
@@ -85,19 +86,19 @@ func (r *reconcile) postponeSubstitutes(steps []step.Step) iterationResult {
 // handleCreateFailure chooses the backoff after a failed request to create a load balancer. Creates have their own
 // backoffs, because each retry could leak resources such as a VIP port. If the request got no response, the reconcile
 // first waits to see whether the load balancer appears.
-func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, observed *observation, s plan.CreateLoadBalancer, err error) iterationResult {
+func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, observed *observe.Observation, s plan.CreateLoadBalancer, err error) iterationResult {
 	key := retry.Key(s)
 	failures, _ := r.state.retries.Failures(key)
 	unanswered := errors.Is(err, cloud.ErrAmbiguous)
 	unansweredRetry := unanswered && failures+r.attempts.replans[key] > 0
 	mayLeakPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
-	isDown := assign.Served(observed.kube.Service)
+	isDown := assign.Served(observed.Kube.Service)
 	schedule := retry.ScheduleOf(err)
 	switch lacking := schedule == retry.Lacking; {
 	case mayLeakPort:
 		schedule = createBackoff
 	case isDown && lacking:
-		schedule = urgentReplaceBackoff
+		schedule = replace.UrgentBackoff
 	case isDown && (unansweredRetry || schedule == retry.Invalid):
 		schedule = urgentCreateBackoff
 	case unansweredRetry, lacking:

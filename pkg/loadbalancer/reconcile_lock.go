@@ -67,12 +67,12 @@ func (c *Controller) lockBalancer(r *reconcile, id string) waitFunc {
 		return nil
 	}
 	var ahead []*lockRequest
-	r.lock, ahead = c.locks.enqueue(keyOf(r.state.service), id)
+	r.lock, ahead = c.locks.enqueue(keyOf(r.state.service()), id)
 	if len(ahead) == 0 {
 		return nil
 	}
 	priority := r.request.priority
-	if spec.UsesPodMembers(r.state.service) {
+	if spec.UsesPodMembers(r.state.service()) {
 		priority = min(priority, priorityService) // pods may change during the wait, and their members must be updated quickly
 	}
 	// Raise the priority of the Services ahead, so that this Service does not wait behind less urgent work.

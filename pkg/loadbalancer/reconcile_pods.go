@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -20,15 +21,15 @@ import (
 
 // drainStoppedPods returns the step that is about to be written, without the pods that have stopped serving since it
 // was planned, and with weight 0 for those that have begun to terminate.
-func (c *Controller) drainStoppedPods(ctx context.Context, r *reconcile, observed *observation, s plan.SetMembers) plan.SetMembers {
-	if c.options.Endpoints == nil || !spec.UsesPodMembers(observed.kube.Service) {
+func (c *Controller) drainStoppedPods(ctx context.Context, r *reconcile, observed *observe.Observation, s plan.SetMembers) plan.SetMembers {
+	if c.options.Endpoints == nil || !spec.UsesPodMembers(observed.Kube.Service) {
 		return s
 	}
-	endpoints, err := c.options.Endpoints(ctx, observed.kube.Service)
+	endpoints, err := c.options.Endpoints(ctx, observed.Kube.Service)
 	if err != nil {
 		return s // the next reconcile reports the error
 	}
-	members := observed.intent.WithoutStoppedPods(s.Pool.Key, s.Members, endpoints, observed.desired.Capabilities)
+	members := observed.Intent.WithoutStoppedPods(s.Pool.Key, s.Members, endpoints, observed.Desired.Capabilities)
 	updated, differs := withFewerMembers(s, members)
 	if differs {
 		r.writtenPods[s.Pool.Key] = members
@@ -63,24 +64,14 @@ func withFewerMembers(s plan.SetMembers, members []tree.Member) (updated plan.Se
 	return updated, differs
 }
 
-// keepWrittenPods sets the desired members of a pool to those that drainStoppedPods chose for it. They are newer than
-// r.backends, so the next plan would otherwise undo the write.
-func (r *reconcile) keepWrittenPods(desired *tree.Desired) {
-	for key, members := range r.writtenPods {
-		if l := desired.Balancer.Listener(key); l != nil && l.Pool != nil {
-			l.Pool.Members = members
-		}
-	}
-}
-
 // oldestPoolsFirst reorders consecutive member updates of a Service whose members are pods, so that the pool that has
 // gone longest without a change is written first.
-func (observed *observation) oldestPoolsFirst(steps []step.Step) []step.Step {
-	if observed.actual.Balancer == nil || !spec.UsesPodMembers(observed.kube.Service) {
+func oldestPoolsFirst(observed *observe.Observation, steps []step.Step) []step.Step {
+	if observed.Actual.Balancer == nil || !spec.UsesPodMembers(observed.Kube.Service) {
 		return steps
 	}
 	updatedAt := map[string]string{}
-	for _, pool := range observed.actual.Balancer.AllPools() {
+	for _, pool := range observed.Actual.Balancer.AllPools() {
 		updatedAt[pool.ID] = pool.UpdatedAt
 	}
 	// lastChange is "" for a step that has to stay in its place.

@@ -9,6 +9,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/poll"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -45,14 +46,14 @@ func (e pendingTimeoutError) Error() string {
 
 // pendingBalancerID returns the ID of a load balancer that is PENDING or has PENDING child resources, if the reconcile
 // must wait for it before running steps or finishing. Otherwise it returns "".
-func (observed *observation) pendingBalancerID(steps []step.Step) string {
-	if observed.removesFloatingIPFirst(steps) {
+func pendingBalancerID(observed *observe.Observation, steps []step.Step) string {
+	if observed.RemovesFloatingIPFirst(steps) {
 		return ""
 	}
-	b := observed.actual.Balancer
-	target := observed.targetBalancerID(steps)
-	removed := len(steps) == 0 && observed.desired.Gone
-	for _, previous := range lists.Pointers(observed.actual.Former) {
+	b := observed.Actual.Balancer
+	target := observed.TargetBalancerID(steps)
+	removed := len(steps) == 0 && observed.Desired.Gone
+	for _, previous := range lists.Pointers(observed.Actual.Former) {
 		mayFreeAddress := removed && previous.Provisioning == tree.PendingDelete
 		if previous.ID == target || mayFreeAddress {
 			b = previous
@@ -61,15 +62,15 @@ func (observed *observation) pendingBalancerID(steps []step.Step) string {
 	switch {
 	case b != nil && b.Provisioning.Pending():
 		return b.ID
-	case observed.children.Pending > 0 && !observed.desired.Gone:
-		return observed.balancerID()
+	case observed.Children.Pending > 0 && !observed.Desired.Gone:
+		return observed.BalancerID()
 	}
 	return ""
 }
 
 // awaitOctavia releases the reconcile's lock, and makes it wait while the load balancer with this ID or its child
 // resources are PENDING. It fails the reconcile after pendingTimeout.
-func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string) iterationResult {
+func (c *Controller) awaitOctavia(r *reconcile, observed *observe.Observation, id string) iterationResult {
 	pending := &r.pending
 	switch {
 	case pending.err != nil:
@@ -80,9 +81,9 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 		return failedResult(pendingTimeoutError{id})
 	}
 	c.unlockBalancer(r)
-	if id == observed.balancerID() && observed.children.Pending > 0 {
+	if id == observed.BalancerID() && observed.Children.Pending > 0 {
 		return waitResult(c.cancelOnEdit(r.state, func(ctx context.Context) {
-			c.inventory.AwaitParts(ctx, observed.actual.Balancer, pending.since)
+			c.inventory.AwaitParts(ctx, observed.Actual.Balancer, pending.since)
 		}))
 	}
 	return waitResult(c.cancelOnEdit(r.state, func(ctx context.Context) {
@@ -99,7 +100,7 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 // cancelOnEdit returns a waitFunc that runs w, but returns early if the Service is edited. The edit can make the wait
 // unnecessary.
 func (c *Controller) cancelOnEdit(state *serviceState, w waitFunc) waitFunc {
-	if !c.services.recentSnapshot().needsBalancer(state.service) {
+	if !c.services.recentSnapshot().needsBalancer(state.service()) {
 		return w
 	}
 	isEdited := state.newEditDetector()

@@ -15,7 +15,6 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
-	"underlay/internal/owner"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/signals"
@@ -39,7 +38,6 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 	timer := time.NewTimer(resyncPeriod)
 	defer timer.Stop()
 	defer c.certificateLister.running.Wait()
-	var unreconciled []owner.Service
 	reported := map[assign.Orphan]bool{}
 	var lastCheck time.Time
 	var jitter backoff.Jitter
@@ -54,8 +52,8 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 			continue
 		case <-timer.C:
 		}
-		unreconciled = c.reportUnreconciledServices(unreconciled)
-		c.findUnreadyServices(ctx)
+		c.reports.CountUnreconciled(c.listServices(), func(s *v1.Service) bool { return c.states.get(keyOf(s)) != nil })
+		c.reports.FindUnready(ctx, c.listServices())
 		idle := c.startedAt.Load() == nil
 		var err error
 		orphansDue := time.Since(lastCheck) > idleOrphanCheckPeriod && len(c.listNodes()) > 0
@@ -112,7 +110,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	if err != nil {
 		return reported, err
 	}
-	c.health.Prune(balancers)
+	c.observer.PruneHealth(balancers)
 	addresses, err := c.inventory.FloatingIPs.Since(ctx, began)
 	if err != nil {
 		return reported, fmt.Errorf("list floating IPs: %w", err)

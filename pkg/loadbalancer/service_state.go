@@ -4,14 +4,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/pkg/loadbalancer/certificates"
-	"underlay/pkg/loadbalancer/internal/health"
+	"underlay/pkg/loadbalancer/internal/observe"
+	"underlay/pkg/loadbalancer/internal/replace"
+	"underlay/pkg/loadbalancer/internal/report"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -19,65 +19,23 @@ import (
 
 // serviceState is the in-memory state of a Service between reconciles. Only that Service's reconcile accesses it.
 type serviceState struct {
-	// service is the last version of the Service that needed a load balancer. The cleanup uses it.
-	// listed is that version as it came from the informer, before this controller patched it.
-	service, informerService *v1.Service
-	// settings is a copy of the load-balancer-settings annotation, in case someone removes or reverts the annotation.
-	settings string
-	// settingsUnsaved is true if savePreexistingSettings failed to write the load-balancer-settings annotation, and
-	// must retry. A reconcile normally writes the annotation when it ends, but not if the Service is invalid.
-	settingsUnsaved bool
-	status          statusTracker
-	retries         retry.Memory
-	certificates    certificates.Set
-	tls             tlsRollback
-	securityGroup   securityGroupTracker
-	replacements    replacementHistory
-	amphora         amphoraWait
-	nodeSearch      nodeSearchTimer
-	// refusedMembers has the addresses that Octavia has rejected as members, so that other nodes are preferred.
-	refusedMembers sets.Set[string]
-	// memberQuotaAt is when Octavia last refused members because of the project's quota, or zero.
-	memberQuotaAt time.Time
+	memory       *observe.Memory
+	replacements replace.History
+	reporter     *report.Reporter
+
+	retries retry.Memory
+	tls     tlsRollback
+	amphora amphoraWait
+	// informerService is the result of service as it came from the informer, before this controller patched it.
+	informerService *v1.Service
 	// edited is true if the Service has changed since this process first observed it.
-	edited   bool
-	reported reportedState
-}
-
-// memberQuotaReached reports whether the Service should do without its optional members for now.
-func (s *serviceState) memberQuotaReached() bool {
-	return time.Since(s.memberQuotaAt) < 2*retry.Lacking.Limit // longer than any backoff of the members that it needs
-}
-
-// reportedState remembers the events, logs and metrics that were emitted for a Service, to avoid repeating them.
-type reportedState struct {
-	// failed is true if the last reconcile failed.
-	failed bool
-	// serviceControllerError is the error message for which the service controller has recorded an event, or "".
-	serviceControllerError string
-	// conditionOutdated is true if the Service was edited after its LoadBalancerReady condition was set.
-	conditionOutdated bool
-	// notReadyReason is the Service's reason label in the not-ready gauge, or "".
-	notReadyReason string
-	// warningReasons lists the reasons of the last reconcile's Warning events.
-	warningReasons []string
-	// loggedBalancerName is the last load balancer name that logOtherClusterName checked, so that it logs a name only
-	// once.
-	loggedBalancerName string
-	// operatingStatus is the load balancer's operating status at the last call of warnIfUnhealthy.
-	operatingStatus tree.Operating
-	outage          outageState
-	// expiryWarnings is the set of certificate expiry warnings that have been recorded, by event topic.
-	expiryWarnings map[string]bool
-	// addressChanges has the Service's series in the gauge of changed addresses.
-	addressChanges []AddressChange
-	// repairTimes has the times of the recent repairs after external changes.
-	repairTimes []time.Time
-	// backendsHash identifies the members and ports that the last call of detectBackendChange saw.
-	backendsHash uint64
+	edited bool
 	// expectsMemberChange is true if the last choice of members was due to change with time alone.
 	expectsMemberChange bool
 }
+
+// service returns the last version of the Service that needed a load balancer. The cleanup uses it too.
+func (state *serviceState) service() *v1.Service { return state.reporter.Service() }
 
 // serviceSummary is the part of a Service's in-memory state that other goroutines are allowed to read.
 type serviceSummary struct {
@@ -91,6 +49,18 @@ type serviceSummary struct {
 	ignoresLocalPods bool
 	// selection describes how the last reconcile chose the members.
 	selection tree.MemberSelection
+}
+
+// summarize returns the summary of a Service after a reconcile.
+func summarize(service *v1.Service, observed *observe.Observation) serviceSummary {
+	b := observed.Actual.Balancer
+	if b == nil {
+		return serviceSummary{service: service}
+	}
+	return serviceSummary{
+		service: service, balancerID: b.ID, certificates: certificates.Served(observed.Actual.Certificates, b), poolPorts: portsByPool(b),
+		ignoresLocalPods: !observed.FollowsPods(), selection: observed.Desired.Selection,
+	}
 }
 
 // stateStore holds the in-memory state of each Service that this process reconciles or cleans up, by namespace/name.
@@ -143,8 +113,8 @@ func (store *stateStore) setStateAndSummary(state *serviceState, s serviceSummar
 // trackService starts tracking a Service, or updates its state. It keeps the known load balancer ID, certificates and
 // pools.
 func (store *stateStore) trackService(state *serviceState) {
-	known := store.summary(keyOf(state.service))
-	known.service = state.service
+	known := store.summary(keyOf(state.service()))
+	known.service = state.service()
 	store.setStateAndSummary(state, known)
 }
 
@@ -170,12 +140,8 @@ func (store *stateStore) summaries() []serviceSummary {
 }
 
 func (c *Controller) newServiceState(service *v1.Service) *serviceState {
-	state := &serviceState{service: service, informerService: service, status: newStatusTracker(service)}
-	state.reported.outage.isNew = len(service.Status.LoadBalancer.Ingress) == 0
-	state.certificates = certificates.Set{
-		Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.certificateCensus, Service: spec.ServiceOf(service), Memory: &state.retries,
-		DefaultRef: c.options.Config.DefaultTLSContainerRef, ExternalStore: c.options.Config.ContainerStore == "external",
-	}
+	state := &serviceState{informerService: service, reporter: c.reports.NewReporter(service)}
+	state.memory = c.observer.NewMemory(service, &state.retries)
 	return state
 }
 
@@ -186,17 +152,13 @@ func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 	if listed == state.informerService {
 		return false
 	}
-	changed = spec.Differs(state.service, listed)
-	if changed {
-		state.reported.conditionOutdated = true
-	}
-	if changed && differsIgnoringBalancerID(state.service, listed) {
+	changed = spec.Differs(state.service(), listed)
+	if changed && differsIgnoringBalancerID(state.service(), listed) {
 		state.edited = true
-		state.replacements.forgetFailures()
-		state.replacements.edited = true
+		state.replacements.RecordEdit()
 		state.retries.Release(func(error) bool { return true })
 	}
-	state.service = listed
+	state.reporter.SetService(listed, changed)
 	state.informerService = listed
 	return changed
 }
@@ -204,7 +166,7 @@ func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 // newEditDetector remembers the current version of the Service. The returned function reports whether a later list of
 // Services shows that the Service has since been edited or deleted.
 func (state *serviceState) newEditDetector() func(serviceList) bool {
-	service, known := state.service, state.informerService
+	service, known := state.service(), state.informerService
 	return func(services serviceList) bool {
 		listed := services.versionOf(service)
 		if listed == nil {
@@ -216,18 +178,34 @@ func (state *serviceState) newEditDetector() func(serviceList) bool {
 
 // handleTLSFailures handles failures that TLS might have caused. If the load balancer is in ERROR, it invalidates the
 // cached list of certificates. If the last TLS change put a listener into ERROR, it prepares a rollback.
-func (state *serviceState) handleTLSFailures(observed *observation) {
-	b := observed.actual.Balancer
+func (state *serviceState) handleTLSFailures(observed *observe.Observation) {
+	b := observed.Actual.Balancer
 	if b != nil && b.Provisioning == tree.Failed {
-		state.certificates.Forget() // the ERROR may mean that someone deleted a certificate from Barbican
+		state.memory.Certificates().Forget() // the ERROR may mean that someone deleted a certificate from Barbican
 	}
-	state.tls.prepareUndoIfFailed(observed, &state.certificates, &state.retries)
+	state.tls.prepareUndoIfFailed(observed, state.memory.Certificates(), &state.retries)
 }
 
 func (c *Controller) forgetService(state *serviceState) {
-	state.setNotReadyMetric("")
-	state.setAddressChangeMetric(nil)
-	health.ForgetOutage(spec.ServiceOf(state.service))
-	c.gates.Synced(state.service.Namespace, state.service.Name, nil)
-	c.states.forget(keyOf(state.service))
+	state.reporter.RemoveMetrics()
+	c.gates.Synced(state.service().Namespace, state.service().Name, nil)
+	c.states.forget(keyOf(state.service()))
+}
+
+// validateNewService validates a Service that has no cloud resources yet, without any API call. It returns nil for all
+// other Services.
+func (store *stateStore) validateNewService(kube observe.KubeState) error {
+	if store.summary(keyOf(kube.Service)).balancerID != "" {
+		return nil
+	}
+	return kube.ValidateIfNew()
+}
+
+// differsIgnoringBalancerID is like spec.Differs, but ignores the load-balancer-id annotation, which some operators keep removing
+// or restoring.
+func differsIgnoringBalancerID(a, b *v1.Service) bool {
+	a, b = a.DeepCopy(), b.DeepCopy()
+	delete(a.Annotations, spec.LoadBalancerID)
+	delete(b.Annotations, spec.LoadBalancerID)
+	return spec.Differs(a, b)
 }

@@ -12,6 +12,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/nodestate"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -49,13 +50,13 @@ type amphoraWait struct {
 
 // mustWaitForAmphora reports whether the steps must wait because the amphora might have stopped together with a node.
 // If so, it schedules the next check.
-func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
-	w, b := &r.state.amphora, observed.actual.Balancer
+func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observe.Observation, steps []step.Step) bool {
+	w, b := &r.state.amphora, observed.Actual.Balancer
 	if b == nil || !tree.IsAmphora(b.Provider) {
 		*w = amphoraWait{}
 		return false
 	}
-	if !stepsOnlyAffectStoppedNodes(steps, &observed.kube, observed.desired.Selection) {
+	if !stepsOnlyAffectStoppedNodes(steps, &observed.Kube, observed.Desired.Selection) {
 		c.prepareAmphoraWait(ctx, w, observed)
 		return false
 	}
@@ -63,7 +64,7 @@ func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, obser
 		w.began = time.Now()
 	}
 	waited, limit := time.Since(w.began), failoverWait
-	if observed.desired.Selection.Reselected && w.firstStatistics != nil && w.firstStatistics.Open > 0 {
+	if observed.Desired.Selection.Reselected && w.firstStatistics != nil && w.firstStatistics.Open > 0 {
 		limit = frozenStatisticsWait
 	}
 	if w.running || waited >= limit {
@@ -83,14 +84,14 @@ func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, obser
 
 // prepareAmphoraWait ends the wait. If an unreachable member is about to be drained, it takes the first reading of the
 // statistics now, so that a running amphora does not delay that.
-func (c *Controller) prepareAmphoraWait(ctx context.Context, w *amphoraWait, observed *observation) {
-	selection := observed.desired.Selection
+func (c *Controller) prepareAmphoraWait(ctx context.Context, w *amphoraWait, observed *observe.Observation) {
+	selection := observed.Desired.Selection
 	switch {
 	case !selection.HasUnreachableMember || selection.RecheckAfter == 0:
 		*w = amphoraWait{}
 	case !w.began.IsZero() || w.firstStatistics == nil:
 		*w = amphoraWait{}
-		if now, err := c.applier.Cloud.Statistics(ctx, observed.actual.Balancer.ID); err == nil {
+		if now, err := c.applier.Cloud.Statistics(ctx, observed.Actual.Balancer.ID); err == nil {
 			w.firstStatistics = &now
 		}
 	}
@@ -99,8 +100,8 @@ func (c *Controller) prepareAmphoraWait(ctx context.Context, w *amphoraWait, obs
 // stepsOnlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing
 // else on the load balancer. If the pools are limited, they may also add substitutes for such members, as long as the pool
 // has another member that can serve in the meantime.
-func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, selection tree.MemberSelection) bool {
-	if !hasStep[plan.SetMembers](steps) {
+func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *observe.KubeState, selection tree.MemberSelection) bool {
+	if !plan.Has[plan.SetMembers](steps) {
 		return false
 	}
 	stopped := addressesOnStoppedNodes(kube, selection)
@@ -118,7 +119,7 @@ func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState, selection t
 
 // addressesOnStoppedNodes returns the addresses of the nodes that are down or unreachable, and of the Service's pods on
 // them. If the nodes are chosen by their status, it includes those that are shutting down.
-func addressesOnStoppedNodes(kube *kubeState, selection tree.MemberSelection) map[string]bool {
+func addressesOnStoppedNodes(kube *observe.KubeState, selection tree.MemberSelection) map[string]bool {
 	nodes := lists.Filter(kube.Nodes, func(n *v1.Node) bool {
 		return spec.Down(n) || nodestate.Unreachable(n) || nodestate.ShuttingDown(n) && selection.ByNodeStatus
 	})

@@ -10,6 +10,7 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/tree"
@@ -30,7 +31,7 @@ type tlsRollback struct {
 // recordWrites updates t after steps were applied. Normally, it remembers the last step that changed TLS settings.
 // During a rollback, it marks the rollback as done instead. The rollback stays pending only if no step succeeded and
 // the cloud was unavailable or did not respond.
-func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
+func (t *tlsRollback) recordWrites(observed *observe.Observation, result apply.Result) {
 	unanswered := errors.Is(result.Err, cloud.ErrAmbiguous)
 	if t.undo != nil {
 		outage := unanswered || errors.Is(result.Err, cloud.ErrUnavailable)
@@ -40,30 +41,30 @@ func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
 		return
 	}
 	written := slices.Clone(result.Done)
-	if unanswered && !observed.children.Failed {
+	if unanswered && !observed.Children.Failed {
 		written = append(written, result.Failed)
 	}
 	for _, s := range lists.Filter(written, plan.WritesTLS) {
 		t.unverified = s
-		t.before = observed.actual.Balancer
+		t.before = observed.Actual.Balancer
 	}
 }
 
 // prepareUndoIfFailed sets t.undo if the last TLS change put a listener into ERROR. To prevent an immediate retry of
 // that change, it starts a backoff: for the certificate (set.Blame) if that is the likely cause, and otherwise for the
 // step (memory.Hold).
-func (t *tlsRollback) prepareUndoIfFailed(observed *observation, set *certificates.Set, memory *retry.Memory) {
+func (t *tlsRollback) prepareUndoIfFailed(observed *observe.Observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
-	b := observed.actual.Balancer
-	onSpare := t.before != nil && t.before.ID != observed.balancerID()
+	b := observed.Actual.Balancer
+	onSpare := t.before != nil && t.before.ID != observed.BalancerID()
 	if onSpare {
-		b = lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return b.ID == t.before.ID })
-	} else if observed.health.Unresponsive {
+		b = lists.Find(observed.Assigned.Standby, func(b *tree.Balancer) bool { return b.ID == t.before.ID })
+	} else if observed.Health.Unresponsive {
 		*t = tlsRollback{} // every write fails, so the TLS settings are not the cause
 		return
 	}
 	busy := b != nil && b.Provisioning.Pending()
-	if s == nil || busy || observed.children.Pending > 0 {
+	if s == nil || busy || observed.Children.Pending > 0 {
 		return
 	}
 	undo, harmful := plan.Undo(s, t.before, b)
