@@ -4,30 +4,39 @@ import (
 	"context"
 	"slices"
 
+	"underlay/internal/keylock"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/plan"
 )
 
-// guardAddresses runs call, which makes the API call of step s. If s acquires, moves or releases an address,
-// guardAddresses first locks the address and checks that s is still correct, because another Service may have taken the
+// addressGuard keeps two Services from taking the same address or port. It is safe for concurrent use.
+type addressGuard struct {
+	observer *observe.Observer
+	services *serviceLister
+	// locks serializes the guarded calls. The key is an address or a port ID.
+	locks keylock.Locks
+}
+
+// guard runs call, which makes the API call of step s. If s acquires, moves or releases an address,
+// guard first locks the address and checks that s is still correct, because another Service may have taken the
 // address since s was planned. It returns apply.ErrOutdated if s is not correct.
 //
 // The lock is held only briefly, because these API calls do not wait for Octavia to finish a change.
-func (c *Controller) guardAddresses(ctx context.Context, observed *observe.Observation, s step.Step, call func() error) error {
+func (g *addressGuard) guard(ctx context.Context, observed *observe.Observation, s step.Step, call func() error) error {
 	addresses, guarded := plan.AddressesOf(&observed.Desired, s)
 	if !guarded {
 		return call()
 	}
 	for _, address := range addresses {
-		unlock, err := c.addressLocks.Lock(ctx, address)
+		unlock, err := g.locks.Lock(ctx, address)
 		if err != nil {
 			return err
 		}
 		defer unlock()
 	}
-	current, err := c.observer.RecomputeAssignment(ctx, observed, s, c.services.currentSnapshot().all)
+	current, err := g.observer.RecomputeAssignment(ctx, observed, s, g.services.currentSnapshot().all)
 	if err != nil {
 		return err
 	}
@@ -39,15 +48,4 @@ func (c *Controller) guardAddresses(ctx context.Context, observed *observe.Obser
 		return apply.ErrOutdated
 	}
 	return call()
-}
-
-// withCleanupCheck wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
-// are still allowed to be deleted. If they are not, it returns apply.ErrOutdated.
-func (c *Controller) withCleanupCheck(observed *observe.Observation, call func() error) func() error {
-	return func() error {
-		if observed.Kube.CleaningUp && !c.mayCleanUp(observed.Kube.Service) {
-			return apply.ErrOutdated
-		}
-		return call()
-	}
 }

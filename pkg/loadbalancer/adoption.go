@@ -4,37 +4,53 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// throttleTagging filters steps so that load balancers created by cloud-provider-openstack get this cluster's tag one
-// at a time (see retry.Adoptions). While a load balancer waits for its turn, its other updates wait with it, unless:
+// tagger gives the load balancers that cloud-provider-openstack created this cluster's tag, one at a time (see
+// retry.Adoptions). It is safe for concurrent use.
+type tagger struct {
+	events *telemetry.DedupRecorder
+	turns  retry.Adoptions
+	// pendingCheck makes tryBeginTurn check once whether Octavia is still adding the cluster tag to a load balancer, as
+	// requested before this process started.
+	pendingCheck sync.Once
+}
+
+// throttle returns the steps that may run now, and reports whether the load balancer's turn has begun. done lists the steps
+// that this reconcile has applied. While a load balancer waits for its turn, its other updates wait with it, unless:
 //   - the Service was edited,
 //   - this reconcile has already changed the load balancer,
 //   - its members must change, or
 //   - it lacks a requested resource or setting.
-func (c *Controller) throttleTagging(r *reconcile, observed *observe.Observation, steps []step.Step) []step.Step {
+func (t *tagger) throttle(observed *observe.Observation, steps, done []step.Step, edited bool) (allowed []step.Step, beganTurn bool) {
 	b := observed.Actual.Balancer
 	isTagUpdate := func(s step.Step) bool {
 		update, ok := s.(plan.UpdateLoadBalancer)
 		return ok && update.ID == b.ID && update.VIPSecurityGroupIDs == nil
 	}
-	if !needsThrottledTagging(observed) || !slices.ContainsFunc(steps, isTagUpdate) || c.tryBeginTagging(r, observed) {
-		return steps
+	if !needsThrottledTagging(observed) || !slices.ContainsFunc(steps, isTagUpdate) {
+		return steps, false
 	}
-	changeStarted := len(plan.Beside(r.attempts.done, &observed.Actual)) < len(r.attempts.done) // finish a change that has started
+	if t.tryBeginTurn(observed) {
+		return steps, true
+	}
+	changeStarted := len(plan.Beside(done, &observed.Actual)) < len(done) // finish a change that has started
 	needed := plan.Has[plan.SetMembers](steps) || plan.Lacks(observed.Desired, observed.Actual) != ""
-	if r.state.edited || changeStarted || needed {
-		return slices.DeleteFunc(steps, isTagUpdate)
+	if edited || changeStarted || needed {
+		return slices.DeleteFunc(steps, isTagUpdate), false
 	}
-	return plan.Beside(steps, &observed.Actual)
+	return plan.Beside(steps, &observed.Actual), false
 }
 
 // needsThrottledTagging reports whether the Service's load balancer lacks the cluster tag and must wait for its turn to
@@ -51,30 +67,25 @@ func needsThrottledTagging(observed *observe.Observation) bool {
 	return !tagged && b.Provider != tree.OVN && !observed.Kube.Cluster.Awaits(b.Tags)
 }
 
-// tryBeginTagging reports whether it is this load balancer's turn to get the cluster tag. If so, the turn lasts until
-// endTagging is called.
-func (c *Controller) tryBeginTagging(r *reconcile, observed *observe.Observation) bool {
+// tryBeginTurn reports whether it is this load balancer's turn to get the cluster tag. If so, the turn lasts until
+// endTurn is called.
+func (t *tagger) tryBeginTurn(observed *observe.Observation) bool {
 	b := observed.Actual.Balancer
 	if b.Provisioning != tree.Active {
 		return false
 	}
-	c.pendingTagCheck.Do(func() {
+	t.pendingCheck.Do(func() {
 		if busy := findTaggedBalancerWithStatus(observed.Kube.Cluster, observed.ProjectBalancers, tree.PendingUpdate); busy != nil {
-			c.adoptions.Pause(busy.ID)
+			t.turns.Pause(busy.ID)
 		}
 	})
 	if failed := findTaggedBalancerWithStatus(observed.Kube.Cluster, observed.ProjectBalancers, tree.Failed); failed != nil {
-		c.adoptions.Pause(failed.ID)
-		c.events.Event(observed.Kube.Service, signals.AdoptionPaused, failed.ID, fmt.Sprintf(
+		t.turns.Pause(failed.ID)
+		t.events.Event(observed.Kube.Service, signals.AdoptionPaused, failed.ID, fmt.Sprintf(
 			"Load balancer %s serves the Service, but does not get the cluster's tag while load balancer %s is in ERROR: adding a tag reconfigures the amphora, which could fail too", b.ID, failed.ID))
 		return false
 	}
-	if !c.adoptions.Begin(keyOf(observed.Kube.Service), b.ID) {
-		return false
-	}
-	r.adoptingID = b.ID
-	r.request.changed = true // so that tagging is not reported as a repair of drift
-	return true
+	return t.turns.Begin(keyOf(observed.Kube.Service), b.ID)
 }
 
 // findTaggedBalancerWithStatus returns a non-OVN load balancer with the cluster tag and the given status, or nil.
@@ -86,21 +97,19 @@ func findTaggedBalancerWithStatus(cluster owner.Cluster, project []*tree.Balance
 	})
 }
 
-// endTagging ends the turn that tryBeginTagging started, if any, and enqueues the next Service that waits for the
-// cluster tag. If the load balancer is not ACTIVE after its turn, the tagging of all other load balancers is paused.
-// observed is nil if the cloud could not be read.
-func (c *Controller) endTagging(r *reconcile, observed *observe.Observation) {
+// endTurn ends the turn of the load balancer with the ID turnID, which may be "", and returns the next Service that waits
+// for the cluster tag, or "". If the load balancer is not ACTIVE after its turn, the tagging of all other load balancers is
+// paused. observed is nil if the cloud could not be read.
+func (t *tagger) endTurn(turnID string, observed *observe.Observation) (next string) {
 	active := observed != nil && observed.Actual.Balancer != nil && observed.Actual.Balancer.Provisioning == tree.Active
 	if active {
-		c.adoptions.Resume(observed.BalancerID())
+		t.turns.Resume(observed.BalancerID())
 	}
-	if r.adoptingID == "" {
-		return
+	if turnID == "" {
+		return ""
 	}
-	if !active || observed.BalancerID() != r.adoptingID {
-		c.adoptions.Pause(r.adoptingID)
+	if !active || observed.BalancerID() != turnID {
+		t.turns.Pause(turnID)
 	}
-	if next := c.adoptions.End(); next != "" {
-		c.queue.add(next, priorityBackground, 0)
-	}
+	return t.turns.End()
 }

@@ -6,15 +6,12 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/kubernetes"
 	cloudprovider "k8s.io/cloud-provider"
 
-	"underlay/internal/keylock"
 	"underlay/internal/telemetry"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/apply"
@@ -27,7 +24,6 @@ import (
 	"underlay/pkg/loadbalancer/internal/report"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/readiness"
-	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -67,38 +63,32 @@ type Options struct {
 // balancer. It implements cloudprovider.LoadBalancer. All work goes through a queue: event handlers only enqueue a
 // Service, and calls from the service controller enqueue it and wait for the result.
 type Controller struct {
+	*serviceControllerAdapter
+	*previewer
+
 	options      Options
 	listNodes    func() []*v1.Node
 	listServices func() []*v1.Service
+	services     serviceLister
+	identity     *identity.Source
+	inventory    *inventory.Inventory
+	events       *telemetry.DedupRecorder
 
-	queue     *queue
-	inventory *inventory.Inventory
-	observer  *observe.Observer
-	replacer  *replace.Replacer
-	applier   *apply.Applier
-	reports   *report.Cluster
+	queue        *queue
+	states       stateStore
+	locks        balancerLocks
+	nodesChanged chan struct{} // holds a value while a node change is waiting to be handled
 
-	adoptions retry.Adoptions
-	// pendingTagCheck makes tryBeginTagging check once whether Octavia is still adding the cluster tag to a load
-	// balancer, as requested before this process started.
-	pendingTagCheck sync.Once
-	locks           balancerLocks
-	serviceWorkers  *workerCounter
-	services        serviceLister
-	states          stateStore
-	// addressLocks serializes the calls in guardAddresses. The key is an address or a port ID.
-	addressLocks      keylock.Locks
+	observer     *observe.Observer
+	replacer     *replace.Replacer
+	tagger       tagger
+	applier      *apply.Applier
+	addressGuard addressGuard
+	reports      *report.Cluster
+	gates        *readiness.Gates
+
 	certificateCensus certificates.Census
 	certificateLister certificateLister
-	gates             *readiness.Gates
-	events            *telemetry.DedupRecorder
-	identity          *identity.Source
-	// startedAt is when the service controller first called this Controller. No Service is reconciled while it is nil,
-	// because the service controller might not be running at all.
-	startedAt atomic.Pointer[time.Time]
-	// lastUpdateReturnedAt is when UpdateLoadBalancer last returned, or nil.
-	lastUpdateReturnedAt atomic.Pointer[time.Time]
-	nodesChanged         chan struct{} // holds a value while a node change is waiting to be handled
 }
 
 var _ cloudprovider.LoadBalancer = (*Controller)(nil)
@@ -123,7 +113,6 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
 	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
 	c.queue = newQueue(c.newTask)
-	c.serviceWorkers = newWorkerCounter(cmp.Or(o.FrameworkWorkers, workersPerPriority))
 	c.services.list = services
 	if o.Endpoints != nil && o.Pods != nil {
 		c.gates = c.newReadinessGates(api)
@@ -142,6 +131,14 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 	c.reports = report.New(report.Options{
 		Config: o.Config, Kubernetes: kube, Events: c.events, StatusMembers: api.StatusMembers, FindSLAACAddress: c.observer.FindSLAACAddress,
 	})
+	c.tagger = tagger{events: c.events}
+	c.addressGuard = addressGuard{observer: c.observer, services: &c.services}
+	c.serviceControllerAdapter = &serviceControllerAdapter{
+		queue: c.queue, services: &c.services, states: &c.states, workers: newWorkerCounter(cmp.Or(o.FrameworkWorkers, workersPerPriority)),
+	}
+	c.previewer = &previewer{
+		identity: c.identity, inventory: c.inventory, observer: c.observer, replacer: c.replacer, services: &c.services, states: &c.states,
+	}
 	return c
 }
 

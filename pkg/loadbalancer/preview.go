@@ -15,9 +15,11 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/identity"
 	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/internal/replace"
+	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -49,24 +51,34 @@ type Preview struct {
 	Repair string
 }
 
+// previewer plans without writes, for the command-line tool and for dry runs.
+type previewer struct {
+	identity  *identity.Source
+	inventory *inventory.Inventory
+	observer  *observe.Observer
+	replacer  *replace.Replacer
+	services  *serviceLister
+	states    *stateStore
+}
+
 // Plan is a dry run. It returns a Preview for each Service that this controller would reconcile or clean up, sorted by
 // namespace and name. It changes nothing, and costs a few list calls plus one call for each pool.
-func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
-	return c.previewServices(ctx, c.listServices(), true)
+func (v *previewer) Plan(ctx context.Context) ([]Preview, error) {
+	return v.previewServices(ctx, v.services.list(), true)
 }
 
 // PlanOnce is like Plan, but covers only the given Services. It is for a process that plans once and exits.
 //
 // Do not use the Controller afterwards. PlanOnce skips a wait of up to a second that is needed to cache listeners and
 // pools safely, so later reads could be stale.
-func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
-	c.inventory.Once = true
-	return c.previewServices(ctx, services, false)
+func (v *previewer) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
+	v.inventory.Once = true
+	return v.previewServices(ctx, services, false)
 }
 
-func (c *Controller) previewServices(ctx context.Context, services []*v1.Service, checkRecreation bool) ([]Preview, error) {
+func (v *previewer) previewServices(ctx context.Context, services []*v1.Service, checkRecreation bool) ([]Preview, error) {
 	began := time.Now()
-	cluster, err := c.identity.Cluster(ctx)
+	cluster, err := v.identity.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -75,19 +87,19 @@ func (c *Controller) previewServices(ctx context.Context, services []*v1.Service
 		return !assign.Wants(s) && !movedToOtherClass(s) && !awaitsCleanUp
 	})
 	slices.SortFunc(services, func(a, b *v1.Service) int { return strings.Compare(keyOf(a), keyOf(b)) })
-	listed := c.services.currentSnapshot()
+	listed := v.services.currentSnapshot()
 	previews := make([]Preview, len(services))
 	workqueue.ParallelizeUntil(ctx, workersPerPriority, len(services), func(i int) {
 		subject := observe.Subject{Service: services[i], Cluster: cluster, Services: listed.all, CleaningUp: !assign.Wants(services[i]), Since: began}
-		previews[i] = c.previewService(ctx, subject, checkRecreation)
+		previews[i] = v.previewService(ctx, subject, checkRecreation)
 	})
 	return previews, context.Cause(ctx)
 }
 
-func (c *Controller) previewService(ctx context.Context, subject observe.Subject, checkRecreation bool) Preview {
+func (v *previewer) previewService(ctx context.Context, subject observe.Subject, checkRecreation bool) Preview {
 	p := Preview{Service: spec.ServiceOf(subject.Service)}
-	memory := c.observer.NewMemory(subject.Service, &retry.Memory{})
-	observed, err := c.observeWithoutWrites(ctx, memory, subject)
+	memory := v.observer.NewMemory(subject.Service, &retry.Memory{})
+	observed, err := v.observeWithoutWrites(ctx, memory, subject)
 	if observed != nil {
 		p.BalancerID = observed.BalancerID()
 	}
@@ -95,7 +107,7 @@ func (c *Controller) previewService(ctx context.Context, subject observe.Subject
 		p.Err = err
 		return p
 	}
-	assessment := c.replacer.Assess(ctx, &replace.History{}, observed)
+	assessment := v.replacer.Assess(ctx, &replace.History{}, observed)
 	impact := assessment.Impact()
 	if p.Repair = impact.Progress; impact.BrokenErr != nil {
 		p.Repair = impact.BrokenErr.Error()
@@ -108,7 +120,7 @@ func (c *Controller) previewService(ctx context.Context, subject observe.Subject
 		p.HeldBack = observed.Intent.HeldBack()
 	}
 	if checkRecreation && !subject.CleaningUp {
-		p.RecreationErr = c.observer.CheckRecreation(ctx, memory, observed)
+		p.RecreationErr = v.observer.CheckRecreation(ctx, memory, observed)
 	}
 	if desired := &observed.Desired; observed.ReliableValues.Ranges {
 		p.Clients, p.ClientLimit = map[tree.Key]access.Admission{}, desired.ClientLimit
@@ -133,30 +145,30 @@ func (c *Controller) previewService(ctx context.Context, subject observe.Subject
 
 // CheckDeletion checks whether it is safe to delete a Service's load balancer manually. It returns nil if the
 // controller would restore every Service on it with the same address, and without allowing additional clients.
-func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) error {
-	cluster, err := c.identity.Cluster(ctx)
+func (v *previewer) CheckDeletion(ctx context.Context, service *v1.Service) error {
+	cluster, err := v.identity.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	subject := observe.Subject{Service: service, Cluster: cluster, Services: c.services.currentSnapshot().all, Since: time.Now().Add(-maxListAge)}
-	observed, err := c.observeWithoutWrites(ctx, c.observer.NewMemory(service, &retry.Memory{}), subject)
+	subject := observe.Subject{Service: service, Cluster: cluster, Services: v.services.currentSnapshot().all, Since: time.Now().Add(-maxListAge)}
+	observed, err := v.observeWithoutWrites(ctx, v.observer.NewMemory(service, &retry.Memory{}), subject)
 	if err != nil {
 		return err
 	}
-	return c.replacer.CheckDeletion(ctx, observed)
+	return v.replacer.CheckDeletion(ctx, observed)
 }
 
 // observeWithoutWrites reads a Service's actual state and computes its desired state, without changing anything.
-func (c *Controller) observeWithoutWrites(ctx context.Context, memory *observe.Memory, subject observe.Subject) (*observe.Observation, error) {
-	kube := c.observer.KubeState(subject, c.observer.ReadBackends(ctx, subject.Service))
+func (v *previewer) observeWithoutWrites(ctx context.Context, memory *observe.Memory, subject observe.Subject) (*observe.Observation, error) {
+	kube := v.observer.KubeState(subject, v.observer.ReadBackends(ctx, subject.Service))
 	if !subject.CleaningUp {
-		if err := c.states.validateNewService(kube); err != nil {
+		if err := v.states.validateNewService(kube); err != nil {
 			return nil, err
 		}
 	}
-	observed, err := c.observer.ReadActual(ctx, memory, kube)
+	observed, err := v.observer.ReadActual(ctx, memory, kube)
 	if err != nil {
 		return nil, err
 	}
-	return observed, c.observer.AddDesired(ctx, memory, observed)
+	return observed, v.observer.AddDesired(ctx, memory, observed)
 }

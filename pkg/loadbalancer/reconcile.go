@@ -189,7 +189,7 @@ func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 			return r.attempts.planCount <= maxReplansAfterNodeLoss && anyNodeBecameUnusable(observed.Kube.Nodes, c.listNodes())
 		},
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
-			return c.guardAddresses(ctx, observed, s, c.withCleanupCheck(observed, call))
+			return c.addressGuard.guard(ctx, observed, s, c.withCleanupCheck(observed, call))
 		},
 	}
 	if job.repair == nil {

@@ -136,7 +136,7 @@ func (c *Controller) earlierCreateWaitFunc(r *reconcile, kube observe.KubeState)
 	r.pending.awaitedCreate = true
 	name := kube.Cluster.BalancerName(spec.ServiceOf(kube.Service))
 	return func(ctx context.Context) {
-		r.pending.err = c.inventory.AwaitCreate(ctx, name, c.startedAt.Load().Add(inventory.CreateTimeout))
+		r.pending.err = c.inventory.AwaitCreate(ctx, name, c.firstCallTime().Add(inventory.CreateTimeout))
 	}
 }
 

@@ -11,7 +11,9 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/poll"
+	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/observe"
 )
 
 // A Service's resources are deleted only if the controller has observed that the Service was deleted or no longer needs
@@ -72,4 +74,15 @@ func (c *Controller) abortCleanup(ctx context.Context, state *serviceState) {
 	}
 	klog.FromContext(ctx).Info("The Service is gone, but was not seen to end, as after a restore of etcd. Its objects in the cloud are kept")
 	c.forgetService(state)
+}
+
+// withCleanupCheck wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
+// are still allowed to be deleted. If they are not, it returns apply.ErrOutdated.
+func (c *Controller) withCleanupCheck(observed *observe.Observation, call func() error) func() error {
+	return func() error {
+		if observed.Kube.CleaningUp && !c.mayCleanUp(observed.Kube.Service) {
+			return apply.ErrOutdated
+		}
+		return call()
+	}
 }

@@ -104,13 +104,13 @@ func TestOnlyAffectStoppedNodes(t *testing.T) {
 func TestThrottleTagging_KeepsUrgentSteps(t *testing.T) {
 	f := newSharedFixture()
 	f.old.Tags = nil
-	var c Controller
-	c.adoptions.Begin("shop/db", "other")
-	got := c.throttleTagging(f.reconcile, f.owner, []step.Step{plan.UpdateLoadBalancer{ID: f.old.ID}, plan.SetMembers{}})
+	var tags tagger
+	tags.turns.Begin("shop/db", "other")
+	got, _ := tags.throttle(f.owner, []step.Step{plan.UpdateLoadBalancer{ID: f.old.ID}, plan.SetMembers{}}, nil, false)
 	if len(got) != 1 || !plan.Has[plan.SetMembers](got) {
 		t.Errorf("got %v, want only the member update", got)
 	}
-	got = c.throttleTagging(f.reconcile, f.owner, []step.Step{plan.UpdateLoadBalancer{ID: f.old.ID, VIPSecurityGroupIDs: []string{"office"}}})
+	got, _ = tags.throttle(f.owner, []step.Step{plan.UpdateLoadBalancer{ID: f.old.ID, VIPSecurityGroupIDs: []string{"office"}}}, nil, false)
 	if len(got) != 1 {
 		t.Errorf("got %v, want the update of the VIP's security groups", got)
 	}
@@ -128,7 +128,7 @@ func TestGuardAddresses_VIPTakenAfterPlanning(t *testing.T) {
 		}
 		create := plan.CreateLoadBalancer{Desired: tree.Balancer{VIP: tree.VIP{Address: observed.Assigned.Known, Kept: true}}}
 		c.inventory.Created(balancertest.Create(t, c.applier.Cloud, f.cloud.Nodes.SubnetIDs[0], f.guest.Kube.Service))
-		return c.guardAddresses(t.Context(), observed, create, func() error { return nil })
+		return c.addressGuard.guard(t.Context(), observed, create, func() error { return nil })
 	})
 }
 

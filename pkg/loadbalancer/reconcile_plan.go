@@ -29,7 +29,8 @@ func (p iterationPlan) isRoutine() bool {
 // that fails to the observation.
 func (c *Controller) planIteration(ctx context.Context, r *reconcile, observed *observe.Observation, assessment *replace.Assessment) iterationPlan {
 	steps, failure := c.planNextSteps(r, observed)
-	if c.mustWaitForAmphora(ctx, r, observed, steps) {
+	if delay := r.state.amphora.delay(ctx, c.applier.Cloud.Statistics, observed, steps); delay > 0 {
+		r.requeueAfter(delay)
 		steps = nil
 	}
 	if shouldRunBeforeRepair(observed, steps) {
@@ -81,7 +82,12 @@ func (c *Controller) runnableStepsOfFullPlan(r *reconcile, observed *observe.Obs
 	if !observed.CanPlanFully() {
 		return nil, observed.BlockingError()
 	}
-	steps, failure := r.attempts.Runnable(observed, c.throttleTagging(r, observed, observed.PlanSteps()))
+	steps, beganTurn := c.tagger.throttle(observed, observed.PlanSteps(), r.attempts.done, r.state.edited)
+	if beganTurn {
+		r.adoptingID = observed.BalancerID()
+		r.request.changed = true // so that tagging is not reported as a repair of drift
+	}
+	steps, failure := r.attempts.Runnable(observed, steps)
 	return steps, cloud.Join(failure, observed.BlockingError())
 }
 

@@ -27,7 +27,9 @@ func (r *reconcile) result(outcome iterationResult) report.Result {
 // result for the queue.
 func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outcome iterationResult) taskResult {
 	state, key := r.state, keyOf(r.state.service())
-	c.endTagging(r, outcome.observed)
+	if next := c.tagger.endTurn(r.adoptingID, outcome.observed); next != "" {
+		c.queue.add(next, priorityBackground, 0)
+	}
 	res := taskResult{service: state.service(), needsBalancer: true}
 	if r.requeueAfter(state.retries.End(outcome.observed != nil)); !r.requeueAt.IsZero() {
 		res.requeueAfter = max(time.Until(r.requeueAt), time.Millisecond)

@@ -54,7 +54,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 		}
 		c.reports.CountUnreconciled(c.listServices(), func(s *v1.Service) bool { return c.states.get(keyOf(s)) != nil })
 		c.reports.FindUnready(ctx, c.listServices())
-		idle := c.startedAt.Load() == nil
+		idle := c.firstCallTime() == nil
 		var err error
 		orphansDue := time.Since(lastCheck) > idleOrphanCheckPeriod && len(c.listNodes()) > 0
 		if !idle || orphansDue {
@@ -80,7 +80,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 
 // enqueueAll enqueues every Service that this controller manages or still has to clean up.
 func (c *Controller) enqueueAll(r request) {
-	if c.startedAt.Load() == nil {
+	if c.firstCallTime() == nil {
 		return
 	}
 	keys := map[string]bool{}

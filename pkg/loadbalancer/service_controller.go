@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -27,19 +28,37 @@ var (
 	errNeededAgain = errors.New("the Service needs its load balancer again")
 )
 
+// serviceControllerAdapter implements cloudprovider.LoadBalancer. It turns each call from the service controller into a
+// request in the queue, and waits for the result.
+type serviceControllerAdapter struct {
+	queue    *queue
+	services *serviceLister
+	states   *stateStore
+
+	workers *workerCounter
+	// startedAt is the time of the first call, or nil.
+	startedAt atomic.Pointer[time.Time]
+	// lastUpdateReturnedAt is when UpdateLoadBalancer last returned, or nil.
+	lastUpdateReturnedAt atomic.Pointer[time.Time]
+}
+
+// firstCallTime returns when the service controller first called, or nil. No Service is reconciled while it is nil,
+// because the service controller might not be running at all.
+func (a *serviceControllerAdapter) firstCallTime() *time.Time { return a.startedAt.Load() }
+
 // EnsureLoadBalancer reconciles the Service and waits for the result. The error describes the settings that could not
 // be applied.
 //
 // If it stops waiting before there is a result, it returns ImplementedElsewhere, so that the service controller reports
 // neither success nor failure. The Controller writes the Service's status itself when the reconcile ends.
-func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (_ *v1.LoadBalancerStatus, err error) {
+func (a *serviceControllerAdapter) EnsureLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (_ *v1.LoadBalancerStatus, err error) {
 	if service.Spec.LoadBalancerClass != nil {
 		return nil, cloudprovider.ImplementedElsewhere
 	}
 	defer signals.Measure("loadbalancer_ensure")(&err)
-	c.serviceWorkers.markBusy()
-	defer c.serviceWorkers.markFree()
-	result := c.enqueueAndWait(ctx, service, request{priority: c.priorityOf(service), hasFinalizer: true}, c.serviceWorkers.allBusy)
+	a.workers.markBusy()
+	defer a.workers.markFree()
+	result := a.enqueueAndWait(ctx, service, request{priority: a.priorityOf(service), hasFinalizer: true}, a.workers.allBusy)
 	switch {
 	case errors.Is(result.err, errStillInProgress):
 		return nil, cloudprovider.ImplementedElsewhere
@@ -53,19 +72,19 @@ func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *
 
 // UpdateLoadBalancer waits until the pool members match the nodes. The wait blocks the service controller's only worker
 // for node changes. Further node changes are not delayed by that, because NodeHandler enqueues the Services directly.
-func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (err error) {
+func (a *serviceControllerAdapter) UpdateLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (err error) {
 	if service.Spec.LoadBalancerClass != nil {
 		return cloudprovider.ImplementedElsewhere
 	}
 	defer signals.Measure("loadbalancer_update")(&err)
 	// Delay the first calls of a burst to batch node changes, as NodeHandler does.
-	if last := c.lastUpdateReturnedAt.Load(); last == nil || time.Since(*last) > debounce {
+	if last := a.lastUpdateReturnedAt.Load(); last == nil || time.Since(*last) > debounce {
 		if err := poll.Sleep(ctx, debounce); err != nil {
 			return err
 		}
 	}
-	result := c.enqueueAndWait(ctx, service, request{priority: priorityBackground}, nil)
-	c.lastUpdateReturnedAt.Store(new(time.Now()))
+	result := a.enqueueAndWait(ctx, service, request{priority: priorityBackground}, nil)
+	a.lastUpdateReturnedAt.Store(new(time.Now()))
 	switch {
 	case result.alreadyReported:
 		return cloudprovider.ImplementedElsewhere
@@ -78,18 +97,18 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 // EnsureLoadBalancerDeleted deletes the Service's cloud resources, except those that it is configured to retain, and
 // waits for the result. It deletes nothing unless the controller has observed that the Service was deleted or no longer
 // needs a load balancer.
-func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, service *v1.Service) (err error) {
-	if service.Spec.LoadBalancerClass != nil && !c.mayHaveBalancer(service) {
+func (a *serviceControllerAdapter) EnsureLoadBalancerDeleted(ctx context.Context, _ string, service *v1.Service) (err error) {
+	if service.Spec.LoadBalancerClass != nil && !a.mayHaveBalancer(service) {
 		return cloudprovider.ImplementedElsewhere
 	}
 	defer signals.Measure("loadbalancer_delete")(&err)
-	c.serviceWorkers.markBusy()
-	defer c.serviceWorkers.markFree()
-	result := c.enqueueAndWait(ctx, service, request{priority: priorityService, serviceToCleanUp: service}, c.serviceWorkers.allBusy)
+	a.workers.markBusy()
+	defer a.workers.markFree()
+	result := a.enqueueAndWait(ctx, service, request{priority: priorityService, serviceToCleanUp: service}, a.workers.allBusy)
 	switch {
 	case result.err != nil && !result.needsBalancer:
 		return cloud.ForEvent(result.err)
-	case !assign.Wants(service) && c.services.currentSnapshot().needsBalancer(service):
+	case !assign.Wants(service) && a.services.currentSnapshot().needsBalancer(service):
 		return errNeededAgain // on nil, the service controller would remove the finalizer and clear the status
 	}
 	return nil
@@ -97,8 +116,8 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 
 // GetLoadBalancer reports whether the Service might have cloud resources. It makes no API call: the service controller
 // only uses it to decide whether to call EnsureLoadBalancerDeleted, which does read the cloud.
-func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
-	if !c.mayHaveBalancer(service) {
+func (a *serviceControllerAdapter) GetLoadBalancer(_ context.Context, _ string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
+	if !a.mayHaveBalancer(service) {
 		return nil, false, nil
 	}
 	return service.Status.LoadBalancer.DeepCopy(), true, nil
@@ -107,22 +126,22 @@ func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Se
 // mayHaveBalancer reports whether this controller might have created resources for the Service. For a Service with a
 // loadBalancerClass, it ignores the finalizer, which other controllers also use. It checks the load-balancer-settings
 // annotation instead, which only this controller writes.
-func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
-	if c.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
+func (a *serviceControllerAdapter) mayHaveBalancer(service *v1.Service) bool {
+	if a.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
 		return true
 	}
 	return service.Spec.LoadBalancerClass == nil && (helpers.HasLBFinalizer(service) || assign.Served(service))
 }
 
 // GetLoadBalancerName returns kube_service_<cluster>_<namespace>_<name>.
-func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
+func (a *serviceControllerAdapter) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
 	return owner.Cluster{Name: clusterName}.BalancerName(spec.ServiceOf(service))
 }
 
 // priorityOf returns priorityService for a new or edited Service, and priorityBackground for an unchanged Service, such
 // as one that is synced after a restart.
-func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
-	known := c.states.summary(keyOf(service)).service
+func (a *serviceControllerAdapter) priorityOf(service *v1.Service) cloud.Priority {
+	known := a.states.summary(keyOf(service)).service
 	edited := known != nil && spec.Differs(known, service)
 	if edited || len(service.Status.LoadBalancer.Ingress) == 0 {
 		return priorityService
@@ -138,10 +157,10 @@ const minResultWait = 30 * time.Second
 // allBusy signals that the service controller has no free worker. Once minResultWait has passed, that signal ends the
 // wait with errStillInProgress, and the reconcile finishes in the background. Pass nil to wait regardless of the
 // workers.
-func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r request, allBusy <-chan struct{}) taskResult {
-	c.startedAt.CompareAndSwap(nil, new(time.Now()))
-	done := c.queue.submit(ctx, keyOf(service), r)
-	defer c.queue.removeWaiter(keyOf(service), done)
+func (a *serviceControllerAdapter) enqueueAndWait(ctx context.Context, service *v1.Service, r request, allBusy <-chan struct{}) taskResult {
+	a.startedAt.CompareAndSwap(nil, new(time.Now()))
+	done := a.queue.submit(ctx, keyOf(service), r)
+	defer a.queue.removeWaiter(keyOf(service), done)
 	minWaitOver := time.After(minResultWait)
 	var yield <-chan struct{}
 	for {
@@ -152,7 +171,7 @@ func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r 
 			yield = allBusy
 		case <-yield:
 			return taskResult{err: errStillInProgress}
-		case <-c.queue.stopped:
+		case <-a.queue.stopped:
 			return taskResult{err: errStopping}
 		case <-ctx.Done():
 			return taskResult{err: context.Cause(ctx)}

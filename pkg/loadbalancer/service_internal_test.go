@@ -31,7 +31,7 @@ func TestGetLoadBalancer_Exists(t *testing.T) {
 		"finalizer of another controller": {v1.Service{ObjectMeta: finalizer, Spec: otherClass}, false},
 		"moved to another controller":     {v1.Service{ObjectMeta: settings, Spec: otherClass}, true},
 	} {
-		if _, got, err := new(Controller).GetLoadBalancer(t.Context(), "", &tt.service); got != tt.want || err != nil {
+		if _, got, err := (&serviceControllerAdapter{states: &stateStore{}}).GetLoadBalancer(t.Context(), "", &tt.service); got != tt.want || err != nil {
 			t.Errorf("%s: got %t, %v, want %t", name, got, err, tt.want)
 		}
 	}

@@ -48,17 +48,20 @@ type amphoraWait struct {
 	running         bool
 }
 
-// mustWaitForAmphora reports whether the steps must wait because the amphora might have stopped together with a node.
-// If so, it schedules the next check.
-func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observe.Observation, steps []step.Step) bool {
-	w, b := &r.state.amphora, observed.Actual.Balancer
+// statisticsReader reads the statistics of a load balancer.
+type statisticsReader func(ctx context.Context, balancerID string) (tree.Statistics, error)
+
+// delay returns the time until the next check if the steps must wait because the amphora might have stopped together with
+// a node. It returns 0 if they may run now.
+func (w *amphoraWait) delay(ctx context.Context, read statisticsReader, observed *observe.Observation, steps []step.Step) time.Duration {
+	b := observed.Actual.Balancer
 	if b == nil || !tree.IsAmphora(b.Provider) {
 		*w = amphoraWait{}
-		return false
+		return 0
 	}
 	if !stepsOnlyAffectStoppedNodes(steps, &observed.Kube, observed.Desired.Selection) {
-		c.prepareAmphoraWait(ctx, w, observed)
-		return false
+		w.reset(ctx, read, observed)
+		return 0
 	}
 	if w.began.IsZero() {
 		w.began = time.Now()
@@ -68,30 +71,29 @@ func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, obser
 		limit = frozenStatisticsWait
 	}
 	if w.running || waited >= limit {
-		return false
+		return 0
 	}
-	switch now, err := c.applier.Cloud.Statistics(ctx, b.ID); {
+	switch now, err := read(ctx, b.ID); {
 	case err != nil: // without statistics, wait until failoverWait has passed
 	case w.firstStatistics == nil:
 		w.firstStatistics = &now
 	case now != *w.firstStatistics:
 		w.running = true
-		return false
+		return 0
 	}
-	r.requeueAfter(min(max(waited, firstStatisticsPause), limit-waited))
-	return true
+	return min(max(waited, firstStatisticsPause), limit-waited)
 }
 
-// prepareAmphoraWait ends the wait. If an unreachable member is about to be drained, it takes the first reading of the
+// reset ends the wait. If an unreachable member is about to be drained, it takes the first reading of the
 // statistics now, so that a running amphora does not delay that.
-func (c *Controller) prepareAmphoraWait(ctx context.Context, w *amphoraWait, observed *observe.Observation) {
+func (w *amphoraWait) reset(ctx context.Context, read statisticsReader, observed *observe.Observation) {
 	selection := observed.Desired.Selection
 	switch {
 	case !selection.HasUnreachableMember || selection.RecheckAfter == 0:
 		*w = amphoraWait{}
 	case !w.began.IsZero() || w.firstStatistics == nil:
 		*w = amphoraWait{}
-		if now, err := c.applier.Cloud.Statistics(ctx, observed.Actual.Balancer.ID); err == nil {
+		if now, err := read(ctx, observed.Actual.Balancer.ID); err == nil {
 			w.firstStatistics = &now
 		}
 	}
