@@ -16,6 +16,7 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -106,7 +107,7 @@ func (builder *listenerBuilder) saveManualSetting(p *portIntent, name, value str
 // capturePortSettings saves the settings in which the port's actual listener, pool and monitor differ from the desired
 // state. It saves the protocols and the monitor type first, because the other settings depend on them.
 func (builder *listenerBuilder) capturePortSettings(p *portIntent) {
-	actual, desired := builder.existingByKey[p.key], builder.buildListener(*p)
+	actual, desired := builder.existing.ByKey[p.key], builder.buildListener(*p)
 	if desired == nil {
 		return
 	}
@@ -141,8 +142,8 @@ func (builder *listenerBuilder) captureListenerProtocol(p *portIntent, actual, d
 }
 
 func (builder *listenerBuilder) captureAllowedCIDRs(p *portIntent, actual *tree.Listener) {
-	allowed := rangesFromAllowedCIDRs(actual.Settings.AllowedCIDRs)
-	if allowed.blocksSomeClients(builder.vipFamilies...) && !builder.lastApplied.GlobalIPv6.Is(stored.Confined) {
+	allowed := source.FromAllowedCIDRs(actual.Settings.AllowedCIDRs)
+	if allowed.BlocksSomeClients(builder.vipFamilies...) && !builder.lastApplied.GlobalIPv6.Is(stored.Confined) {
 		builder.saveManualSetting(p, sourceRangesSetting, strings.Join(actual.Settings.AllowedCIDRs, ","))
 	}
 }
@@ -158,7 +159,7 @@ func (builder *listenerBuilder) capturePoolSettings(p *portIntent, actual, desir
 	// port.
 	tuned := slices.ContainsFunc(actual.Members, func(m tree.Member) bool {
 		hasOwnMonitorTarget := m.MonitorAddress != "" || !ptr.Equal(m.MonitorPort, monitorPortOf(actual))
-		return builder.undrainedWeight(&m) != 1 || m.Backup || hasOwnMonitorTarget
+		return builder.existing.UndrainedWeight(&m) != 1 || m.Backup || hasOwnMonitorTarget
 	})
 	if tuned && !p.usesPodMembers {
 		builder.saveManualSetting(p, stored.KeepMemberSettings, "weights and roles")
@@ -202,12 +203,12 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 		}
 	}
 	unmonitored := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
-	saveIf(slices.ContainsFunc(builder.existing, unmonitored), stored.NoHealthMonitor, "true")
+	saveIf(slices.ContainsFunc(builder.existing.Listeners, unmonitored), stored.NoHealthMonitor, "true")
 	// With IP mode VIP, kube-proxy sends clients in the cluster straight to the pods, without the load balancer's TLS
 	// termination. Those clients might rely on connecting without TLS, so the Service keeps that IP mode.
 	annotatedMode, _ := builder.lastApplied.Annotation(stored.AnnotationKey{Name: setting.IpMode})
 	bypassed := builder.publishedIPMode() == "vip" && annotatedMode == ""
-	saveIf(bypassed && slices.ContainsFunc(builder.existing, setting.IsTerminatedHTTPS), setting.IpMode, "vip")
+	saveIf(bypassed && slices.ContainsFunc(builder.existing.Listeners, setting.IsTerminatedHTTPS), setting.IpMode, "vip")
 	publishesVIP := builder.facts.Balancer.HasVIP(builder.publishedAddresses[v1.IPv4Protocol])
 	saveIf(builder.families[0] == v1.IPv6Protocol && publishesVIP, stored.WithoutFloatingIP, "true")
 	saveIf(builder.managedGroupEnforcesRanges(), stored.NoImplicitSources, "true")
@@ -240,7 +241,7 @@ func (builder *listenerBuilder) refreshManualSettings() {
 	rows := append(slices.Clone(portSettings()),
 		setting.PortSetting{Name: setting.TlsContainer, OnlyTLS: true, Field: setting.TextField(func(l *tree.Listener) **string { return &l.Settings.DefaultTLSContainerRef })},
 		setting.PortSetting{Name: sourceRangesSetting, Field: setting.SortedListField(func(l *tree.Listener) *[]string { return &l.Settings.AllowedCIDRs })})
-	for _, l := range builder.existing {
+	for _, l := range builder.existing.Listeners {
 		for _, row := range rows {
 			key := stored.ManualSettingKey{Name: row.Name, Port: l.Key().String()}
 			if value, saved := builder.manualSettings[key]; !saved || !cloudOverridesSavedValue(row.Name, value) {
@@ -273,7 +274,7 @@ func (r *resolver) warnAboutManualSettings() {
 		switch group.Name {
 		case sourceRangesSetting:
 			r.report.Advise(problem.ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
-				ports, strings.Join(lists.Abridged(setting.SplitCommas(group.Value), 10), ", "), sourceRangesField)
+				ports, strings.Join(lists.Abridged(setting.SplitCommas(group.Value), 10), ", "), source.Field)
 		case setting.ProxyProtocol:
 			version := map[bool]string{false: "v1", true: "v2"}[tree.Protocol(group.Value) == tree.ProxyV2]
 			r.report.Advise(problem.ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",

@@ -12,6 +12,7 @@ import (
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
 // unknownAnnotation is a Service-wide annotation that has no effect, but seems to be meant for this controller,
@@ -123,7 +124,7 @@ func interpretUnknownAnnotation(key, value string) unknownAnnotation {
 	case a.meant == config.TLS:
 		a.intended = known
 	case a.meant == "" && known == "" && strings.HasPrefix(key, setting.Prefix) && namesSecurityGroups(words, value):
-		a.meant, a.advice = config.SourceRanges, "remove it, and limit the clients with "+sourceRangesField+" or "+setting.Prefix+setting.VipGroups
+		a.meant, a.advice = config.SourceRanges, "remove it, and limit the clients with "+source.Field+" or "+setting.Prefix+setting.VipGroups
 		return a
 	}
 	a.advice = "use " + a.intended + " instead, or remove it"

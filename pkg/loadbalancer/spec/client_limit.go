@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
 // describeClientLimit returns the value of tree.Desired.ClientLimit. admitPorts must have run.
@@ -35,9 +36,9 @@ func (r *resolver) describeClientLimit() string {
 	if len(places) == 0 || r.facts.NoSecurityGroups {
 		return ""
 	}
-	all := lists.Map(rangesIntent{}.prefixesForFamilies(r.vipFamilies...), netip.Prefix.String)
+	all := lists.Map(source.Ranges{}.ForFamilies(r.vipFamilies...), netip.Prefix.String)
 	return fmt.Sprintf("the Service is internal, so Underlay allows only private ranges, the project's subnets and the cluster's pods at %s; "+
-		"to choose the clients, set %s, with %s for all", strings.Join(places, " and at "), sourceRangesField, strings.Join(all, " and "))
+		"to choose the clients, set %s, with %s for all", strings.Join(places, " and at "), source.Field, strings.Join(all, " and "))
 }
 
 // LimitsClients reports whether the last reconcile limited the clients of an IP family on some port of the Service, beyond what
@@ -45,7 +46,7 @@ func (r *resolver) describeClientLimit() string {
 func LimitsClients(service *v1.Service, family v1.IPFamily) bool {
 	last := Input{Service: service}.lastApplied()
 	if family == v1.IPv4Protocol {
-		return restrictsIPv4(&last)
+		return source.RestrictsIPv4(&last)
 	}
 	return last.GlobalIPv6.Is(stored.Confined) || last.ConfinedPorts.HasValue()
 }

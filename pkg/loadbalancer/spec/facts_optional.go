@@ -31,7 +31,7 @@ func (intent Intent) Checks(f facts.Facts) Checks {
 	r.resolveBalancer()
 	ovn := r.caps.Provider == tree.OVN
 	global := r.needsIPv6Restriction() || len(findLegacyIPv6Restriction(r)) > 0
-	restricted := r.ranges.blocksSomeClients(r.vipFamilies...)
+	restricted := r.ranges.BlocksSomeClients(r.vipFamilies...)
 	mayBeInternalOnly := r.internal && f.UsableNetworks != nil
 	byManagedGroup := r.managedGroupEnforcesRanges() && (restricted || mayBeInternalOnly)
 	internalIPv4 := r.needsIPv4Restriction()

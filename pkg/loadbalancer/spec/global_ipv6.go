@@ -15,6 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -84,12 +85,12 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	switch {
 	case r.managedGroupEnforcesRanges():
-		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return hasIPv6Internet(r.currentClients(p)) })
+		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return source.HasIPv6Internet(r.currentClients(p)) })
 	case r.caps.Provider == tree.OVN:
 		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, r.ports, isNarrowerThanIPv6Internet).certain
 	default:
 		return slices.ContainsFunc(r.ownListeners(), func(l *tree.Listener) bool {
-			return l.Protocol != tree.Prometheus && hasIPv6Internet(access.Listed(l.Settings.AllowedCIDRs))
+			return l.Protocol != tree.Prometheus && source.HasIPv6Internet(access.Listed(l.Settings.AllowedCIDRs))
 		})
 	}
 }
@@ -126,14 +127,14 @@ func (r *resolver) recordGlobalIPv6Access(applied *stored.Settings) {
 }
 
 // restrictIPv6Ranges returns the source ranges with every internet-wide IPv6 range narrowed to the internal clients.
-func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
+func (r *resolver) restrictIPv6Ranges(ranges source.Ranges) source.Ranges {
 	wasRestricted := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.legacyRestriction) > 0
 	internal := r.internalClientsWithVIPAndNodes(v1.IPv6Protocol, wasRestricted)
 	internal = lists.Filter(internal, func(p netip.Prefix) bool { return ips.GlobalIPv6(p) && !ips.IPv6Internet(p) })
 	internal = append(internal, ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
-	allowed := ranges.prefixesForFamilies(v1.IPv4Protocol)
-	for _, requested := range ranges.prefixesForFamilies(v1.IPv6Protocol) {
+	allowed := ranges.ForFamilies(v1.IPv4Protocol)
+	for _, requested := range ranges.ForFamilies(v1.IPv6Protocol) {
 		if ips.IPv6Internet(requested) {
 			allowed = append(allowed, access.Union(internal...).Intersect(access.Union(requested))...)
 		} else {
@@ -227,7 +228,7 @@ func (intent Intent) withoutIPv6IfExposed(f facts.Facts) Intent {
 	r.resolveVIPSecurityGroups()
 	r.resolveBackends()
 	found := r.findGlobalIPv6Leak()
-	if r.hasIngress && r.mayHaveGlobalVIP() && r.ranges.blocksSomeClients(v1.IPv6Protocol) && !r.caps.Has(tree.AllowedCIDRs) {
+	if r.hasIngress && r.mayHaveGlobalVIP() && r.ranges.BlocksSomeClients(v1.IPv6Protocol) && !r.caps.Has(tree.AllowedCIDRs) {
 		// The ports already serve, so they are not refused for unenforced source ranges.
 		found = worseLeak(found, r.findSourceRangeLeakForFamily(v1.IPv6Protocol, r.ports))
 	}
@@ -249,12 +250,12 @@ func (r *resolver) restrictIPv6Access() {
 	default:
 		advice := "block this access, or choose a subnet of private addresses with " + setting.SubnetID
 		if r.keepsPublicIPv6Access() {
-			advice = "list the clients in " + sourceRangesField + ", or ::/0 for all"
+			advice = "list the clients in " + source.Field + ", or ::/0 for all"
 		}
 		r.addMissingProtection(missingProtection{
 			problem: problem.Problem{Key: setting.InternalLB, Message: "cannot be enforced at a global IPv6 address: " + found.cause, Advice: advice},
 			warning: problem.Notice{Reason: problem.OpenAtGlobalAddress, Advice: r.keepsPublicIPv6Access(), Message: fmt.Sprintf(
-				"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)},
+				"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, source.Field)},
 			widens: forAllPorts(!r.wasReachableOverIPv6()), unenforced: true,
 		})
 	}

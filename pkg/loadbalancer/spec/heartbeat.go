@@ -43,7 +43,7 @@ func (builder *listenerBuilder) newHeartbeatBudget(ownListeners int) heartbeatBu
 			reserved += max(len(l.Pool.Members), min(ReservedPerPool, len(builder.allNodes), capacity/listeners))
 		}
 	}
-	for _, l := range builder.existing {
+	for _, l := range builder.existing.Listeners {
 		own += len(ptr.Deref(l.Pool, tree.Pool{}).Members)
 	}
 	budget := heartbeatBudget{room: capacity - reserved, safeRoom: capacity - reserved, free: capacity - ofOthers - own}
@@ -94,7 +94,7 @@ func (builder *listenerBuilder) fitMembersIntoHeartbeat(all []tree.Listener) {
 }
 
 func (builder *listenerBuilder) currentMembers(key tree.Key) []tree.Member {
-	if l := builder.existingByKey[key]; l != nil && l.Pool != nil {
+	if l := builder.existing.ByKey[key]; l != nil && l.Pool != nil {
 		return l.Pool.Members
 	}
 	return nil
@@ -122,7 +122,7 @@ func largestPoolSize(sizes []int, room int) int {
 
 // reportTooManyMembers warns that members are left out. It rejects new ports if not even one member of each fits.
 func (builder *listenerBuilder) reportTooManyMembers(listeners []*tree.Listener, budget heartbeatBudget) {
-	addsPort := slices.ContainsFunc(listeners, func(l *tree.Listener) bool { return builder.existingByKey[l.Key()] == nil })
+	addsPort := slices.ContainsFunc(listeners, func(l *tree.Listener) bool { return builder.existing.ByKey[l.Key()] == nil })
 	if addsPort && budget.safeRoom < len(listeners) && (!builder.facts.Shared || builder.hasTooManyListeners(len(listeners))) {
 		builder.report.Reject("spec.ports", "", fmt.Sprintf("the Service is too large: an amphora cannot report the status of %d ports", len(listeners)),
 			"split it into several Services with their own load balancers, or use the provider ovn")

@@ -20,6 +20,7 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -92,7 +93,7 @@ type Intent struct {
 	addedTags  tagsByAnnotation
 	vip        vipIntent
 	floating   floatingIntent
-	ranges     rangesIntent
+	ranges     source.Ranges
 	ports      []portIntent
 	prometheus prometheusIntent
 	// poolKeys maps the generated pool name of each Service port to that port.

@@ -16,6 +16,7 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -35,15 +36,15 @@ type ipv4Restriction struct {
 func (i ipv4Restriction) appliesTo(p *portIntent) bool { return len(i.clients) > 0 && !i.open[p.key] }
 
 // applyTo returns the ranges of a port, given those of the Service.
-func (i ipv4Restriction) applyTo(p *portIntent, ranges rangesIntent) rangesIntent {
+func (i ipv4Restriction) applyTo(p *portIntent, ranges source.Ranges) source.Ranges {
 	if i.appliesTo(p) {
-		ranges.Value = slices.Concat(i.clients, ranges.prefixesForFamilies(v1.IPv6Protocol))
+		ranges.Value = slices.Concat(i.clients, ranges.ForFamilies(v1.IPv6Protocol))
 	}
 	return ranges
 }
 
 // listenerRanges returns the clients that the port's listener allows.
-func (r *resolver) listenerRanges(p *portIntent) rangesIntent {
+func (r *resolver) listenerRanges(p *portIntent) source.Ranges {
 	if !r.listenersCanRestrictClients() {
 		return r.ranges
 	}
@@ -82,15 +83,10 @@ func (r *resolver) hadIPv4Restriction() bool {
 	case !r.managedGroupEnforcesRanges():
 		return false
 	case r.lastApplied.OpenIPv4Ports.HasValue():
-		return restrictsIPv4(&r.lastApplied)
+		return source.RestrictsIPv4(&r.lastApplied)
 	default:
-		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return listsPrivateIPv4Ranges(r.currentClients(p)) })
+		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return source.ListsPrivateIPv4Ranges(r.currentClients(p)) })
 	}
-}
-
-// listsPrivateIPv4Ranges reports whether the clients look like the controller's restriction to internal IPv4 clients.
-func listsPrivateIPv4Ranges(clients access.Clients) bool {
-	return !slices.ContainsFunc(ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol), func(p netip.Prefix) bool { return !slices.Contains(clients, p) })
 }
 
 // publicIPv4Network returns the ID of the public network in which the IPv4 VIP is or could be allocated, or "".
@@ -183,12 +179,6 @@ func (r *resolver) recordOpenIPv4Ports(applied *stored.Settings) {
 	}
 }
 
-// restrictsIPv4 reports whether the settings say that the Service's ports allow only internal clients, except for those in
-// OpenIPv4Ports.
-func restrictsIPv4(settings *stored.Settings) bool {
-	return settings.OpenIPv4Ports.HasValue() && !settings.OpenIPv4Ports.Is(stored.Unrestricted)
-}
-
 // restrictIPv4Access sets r.ipv4Restriction, and reports the ports that the internet can still reach. resolveBackends must
 // have run.
 func (r *resolver) restrictIPv4Access() {
@@ -202,7 +192,7 @@ func (r *resolver) restrictIPv4Access() {
 // internalIPv4Clients returns the private ranges, and the public ranges of the project's subnets and the pods.
 func (r *resolver) internalIPv4Clients() []netip.Prefix {
 	clients := ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol)
-	wasRestricted := restrictsIPv4(&r.lastApplied)
+	wasRestricted := source.RestrictsIPv4(&r.lastApplied)
 	for _, p := range ips.SortPrefixes(r.internalClientsWithVIPAndNodes(v1.IPv4Protocol, wasRestricted)) {
 		if p.Bits() > 0 && !neutron.Covered(p, clients) {
 			clients = append(clients, p)
@@ -222,7 +212,7 @@ func (r *resolver) checkPublicIPv4VIP() {
 	if leak.cause == "" && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
 		return
 	}
-	advice := "set " + sourceRangesField + ", or recreate the Service with the " + setting.SubnetID + " of a private network"
+	advice := "set " + source.Field + ", or recreate the Service with the " + setting.SubnetID + " of a private network"
 	if !r.facts.IsExternalNetwork(network) {
 		if r.facts.IsSharedPublicNetwork(network) && !r.hasVIPSecurityGroups() {
 			r.report.Advise(problem.OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; %s", network, advice)
@@ -279,7 +269,7 @@ func (r *resolver) warnAboutPublicNodePorts() {
 	if leak := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, r.ports, isNarrowerThanIPv4Internet); leak.certain {
 		r.report.Advise(problem.NodePortsExposed, message, address, leak.cause+"; allow only private ranges there, or remove the nodes' public addresses")
 	} else if r.managedGroupEnforcesRanges() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
-		r.report.Advise(problem.NodePortsExposed, message, address, "its managed security group allows them; list the clients in "+sourceRangesField)
+		r.report.Advise(problem.NodePortsExposed, message, address, "its managed security group allows them; list the clients in "+source.Field)
 	}
 }
 
@@ -287,8 +277,8 @@ func (r *resolver) warnAboutPublicNodePorts() {
 // block the IPv4 internet.
 func (m manualRanges) controllerRestrictedIPv4(l *tree.Listener) bool {
 	open, port := m.builder.lastApplied.OpenIPv4Ports, l.Key().String()
-	if !restrictsIPv4(&m.builder.lastApplied) || slices.Contains(open.Value().Items(), port) || m.allowed[port] != "" {
+	if !source.RestrictsIPv4(&m.builder.lastApplied) || slices.Contains(open.Value().Items(), port) || m.allowed[port] != "" {
 		return false
 	}
-	return listsPrivateIPv4Ranges(access.Listed(l.Settings.AllowedCIDRs))
+	return source.ListsPrivateIPv4Ranges(access.Listed(l.Settings.AllowedCIDRs))
 }

@@ -190,7 +190,7 @@ func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
 		return
 	}
 	members := sets.New[string]()
-	for _, l := range builder.existing {
+	for _, l := range builder.existing.Listeners {
 		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
 			members.Insert(m.Address)
 		}

@@ -2,28 +2,18 @@ package spec
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 	"strings"
 
-	v1 "k8s.io/api/core/v1"
-
 	"underlay/internal/lists"
-	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/internal/stored"
-	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // This file preserves what earlier releases of Underlay left on a load balancer. Package stored infers which release
 // that was.
-
-// wasDrainedByV020 reports whether a member of an adopted load balancer has the given weight because Underlay 0.2.0
-// drained it. That release did not record the previous weight.
-func (builder *listenerBuilder) wasDrainedByV020(weight int) bool {
-	return weight == 0 && builder.lastApplied.PredatesAdoptedEntry()
-}
 
 // legacyIPv6Restriction lists the ports of an internal Service that stay closed to the IPv6 internet only because
 // Underlay 0.3.0 closed them. Each item is a port, such as "TCP/80", or stored.EveryPort.
@@ -62,7 +52,7 @@ func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	if restrictedByDefault || newlyInternal {
 		return nil
 	}
-	return lists.Map(lists.Filter(r.ownListeners(), allowsOnlyInternalIPv6Clients), func(l *tree.Listener) string { return l.Key().String() })
+	return lists.Map(lists.Filter(r.ownListeners(), source.AllowsOnlyInternalIPv6Clients), func(l *tree.Listener) string { return l.Key().String() })
 }
 
 // recordInSettings saves the restricted ports in applied, the next value of the load-balancer-settings annotation. It
@@ -81,9 +71,9 @@ func (c legacyIPv6Restriction) warnAboutRestriction(intent *Intent) {
 	if len(c) == 0 {
 		return
 	}
-	remedy := "list them in " + sourceRangesField
+	remedy := "list them in " + source.Field
 	if intent.hasSourceRanges {
-		remedy = "replace " + intent.ipv6InternetRanges + " in " + cmp.Or(intent.ranges.Key, sourceRangesField) + " with their ranges"
+		remedy = "replace " + intent.ipv6InternetRanges + " in " + cmp.Or(intent.ranges.Key, source.Field) + " with their ranges"
 	}
 	everybody := "::/0"
 	if intent.ipv6InternetRanges == everybody {
@@ -91,14 +81,4 @@ func (c legacyIPv6Restriction) warnAboutRestriction(intent *Intent) {
 	}
 	intent.report.Advise(problem.IPv6ClientsRestricted, "the Service is internal, and allows only IPv6 clients inside the project, as it did before the upgrade (ports: %s); "+
 		"to choose the clients, %s; use %s for all", strings.Join(lists.Abridged(c, 5), ", "), remedy, everybody)
-}
-
-// allowsOnlyInternalIPv6Clients reports whether the listener's allowed CIDRs look like the controller's restriction to
-// internal clients: they contain all private IPv6 ranges, but no internet-wide range. It is false for the Prometheus
-// listener.
-func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
-	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
-	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.Value, p) }
-	allowsPrivate := !slices.ContainsFunc(ips.PrefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
-	return allowsPrivate && !hasIPv6Internet(allowed.clients()) && l.Protocol != tree.Prometheus
 }

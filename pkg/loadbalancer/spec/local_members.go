@@ -45,8 +45,8 @@ func (builder *listenerBuilder) mayFollowPods() bool {
 	if builder.caps.Provider != tree.OVN || !builder.caps.Has(tree.Tags) {
 		return false
 	}
-	pools := slices.Concat(slices.Collect(maps.Values(builder.unattachedPools))...)
-	for _, l := range builder.existing {
+	pools := slices.Concat(slices.Collect(maps.Values(builder.existing.Unattached))...)
+	for _, l := range builder.existing.Listeners {
 		pools = append(pools, l.Pool)
 	}
 	isNew := len(pools) == 0 && !builder.hasIngress

@@ -11,6 +11,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -36,14 +37,14 @@ func updateManualRanges(builder *listenerBuilder) {
 		m.allowed = builder.lastApplied.ManualSettingsFor(builder.namespacedName()).AllowedCIDRsByPort()
 	}
 	maps.Copy(m.allowed, builder.manualSettings.AllowedCIDRsByPort())
-	if !builder.adopted && len(m.allowed) == 0 {
+	if !builder.existing.Adopted && len(m.allowed) == 0 {
 		return
 	}
 	m.readNodePortsAndCIDRs()
 	builder.manualSettings = maps.Clone(builder.manualSettings)
 	for _, p := range lists.Pointers(builder.ports) {
 		allowed := m.allowed[p.key.String()]
-		if builder.existingByKey[p.key] == nil {
+		if builder.existing.ByKey[p.key] == nil {
 			allowed = cmp.Or(m.inheritedCIDRs(p), allowed)
 		}
 		if allowed != "" && !builder.isExplicitlySet(p, sourceRangesSetting) {
@@ -55,7 +56,7 @@ func updateManualRanges(builder *listenerBuilder) {
 // readNodePortsAndCIDRs updates m from the existing listeners. It fills in the NodePorts that m.previous lacks, and
 // stores in m.allowed any allowed CIDRs that an operator set.
 func (m manualRanges) readNodePortsAndCIDRs() {
-	for _, l := range m.builder.existing {
+	for _, l := range m.builder.existing.Listeners {
 		if l.Protocol == tree.Prometheus {
 			continue
 		}
@@ -65,7 +66,7 @@ func (m manualRanges) readNodePortsAndCIDRs() {
 			nodePort = l.Pool.Members[0].Port
 		}
 		m.previous[port] = cmp.Or(m.previous[port], nodePort)
-		restricted := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(m.builder.vipFamilies...)
+		restricted := source.FromAllowedCIDRs(l.Settings.AllowedCIDRs).BlocksSomeClients(m.builder.vipFamilies...)
 		byController := m.controllerMightHaveSetCIDRs() || m.controllerRestrictedIPv6(l) || m.controllerRestrictedIPv4(l)
 		if restricted && !byController {
 			m.allowed[port] = strings.Join(l.Settings.AllowedCIDRs, ",")
@@ -83,11 +84,11 @@ func (m manualRanges) controllerMightHaveSetCIDRs() bool {
 // controllerRestrictedIPv6 reports whether the controller, rather than an operator, set the listener's allowed CIDRs to
 // block the IPv6 internet.
 func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
-	saved, actual := rangesFromAllowedCIDRs(setting.SplitCommas(m.allowed[l.Key().String()])), rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
-	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && hasIPv6Internet(saved.clients())
-	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.blocksSomeClients(v1.IPv4Protocol)
-	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.prefixesForFamilies(v1.IPv4Protocol), saved.prefixesForFamilies(v1.IPv4Protocol))
-	return needsRestriction && allowsOnlyInternalIPv6Clients(l) && !editedIPv4
+	saved, actual := source.FromAllowedCIDRs(setting.SplitCommas(m.allowed[l.Key().String()])), source.FromAllowedCIDRs(l.Settings.AllowedCIDRs)
+	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && source.HasIPv6Internet(saved.Clients())
+	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.BlocksSomeClients(v1.IPv4Protocol)
+	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.ForFamilies(v1.IPv4Protocol), saved.ForFamilies(v1.IPv4Protocol))
+	return needsRestriction && source.AllowsOnlyInternalIPv6Clients(l) && !editedIPv4
 }
 
 // inheritedCIDRs returns the allowed CIDRs that a port without a listener inherits from another port, or "". This keeps

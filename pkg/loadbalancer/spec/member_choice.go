@@ -139,7 +139,7 @@ func (builder *listenerBuilder) newCandidates() map[string]*subset.Node {
 			if n == nil {
 				continue
 			}
-			role, drainedByOperator := subset.Serving, builder.adopted && builder.undrainedWeight(m) == 0
+			role, drainedByOperator := subset.Serving, builder.existing.Adopted && builder.existing.UndrainedWeight(m) == 0
 			if ptr.Deref(m.Weight, 1) == 0 && !drainedByOperator {
 				role = subset.Drained
 			}

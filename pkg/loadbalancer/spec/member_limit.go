@@ -133,28 +133,21 @@ func (builder *listenerBuilder) poolsInUse() []*tree.Pool {
 	if len(pools) > 0 {
 		return pools
 	}
-	for _, b := range builder.facts.Previous {
-		for _, l := range lists.Pointers(b.Listeners) {
-			if hasMembers(l.Pool) && builder.ownsListenerOrPool(l.Tags, l.Name, l.Pool) {
-				pools = append(pools, l.Pool)
-			}
-		}
-	}
-	return pools
+	return lists.Filter(builder.existing.PreviousPools, hasMembers)
 }
 
 // ownPools returns the pools of the Service's listeners, which can be nil, and then its pools without a listener.
 func (builder *listenerBuilder) ownPools() []*tree.Pool {
-	pools := lists.Map(builder.existing, func(l *tree.Listener) *tree.Pool { return l.Pool })
-	for _, port := range sets.List(sets.KeySet(builder.unattachedPools)) {
-		pools = append(pools, builder.unattachedPools[port]...)
+	pools := lists.Map(builder.existing.Listeners, func(l *tree.Listener) *tree.Pool { return l.Pool })
+	for _, port := range sets.List(sets.KeySet(builder.existing.Unattached)) {
+		pools = append(pools, builder.existing.Unattached[port]...)
 	}
 	return pools
 }
 
 // isOnTrial reports whether the Service has more members than its limit because other nodes are being tried.
 func (builder *listenerBuilder) isOnTrial() bool {
-	return slices.ContainsFunc(builder.existing, func(l *tree.Listener) bool {
+	return slices.ContainsFunc(builder.existing.Listeners, func(l *tree.Listener) bool {
 		return l.Pool != nil && countServingNodes(l.Pool) > builder.memberLimit &&
 			slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return owner.IsTrialMemberName(m.Name) })
 	})

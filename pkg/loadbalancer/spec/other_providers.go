@@ -7,6 +7,7 @@ import (
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
 const betaPrefix = "service.beta.kubernetes.io/"
@@ -73,7 +74,7 @@ func findProtectionsOfOtherProviders(annotations map[string]string) (found []unk
 			continue
 		}
 		a := unknownAnnotation{key: p.Key, provider: p.Provider, meant: p.Meant,
-			advice: "list the clients in " + sourceRangesField + ", or set " + setting.InternalLB + ` to "false" if the Service is meant to be public`}
+			advice: "list the clients in " + source.Field + ", or set " + setting.InternalLB + ` to "false" if the Service is meant to be public`}
 		if p.Meant == config.Internal {
 			a.intended, a.advice = setting.InternalLB, "set "+setting.InternalLB+` to "true", or to "false" if the Service is meant to be public`
 		}

@@ -7,6 +7,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -57,7 +58,7 @@ func (r *resolver) checkPeerPorts() {
 	}
 	for _, l := range r.ListenersOfOthers(r.facts.Balancer) {
 		mayBecomePeerPort := isPeerPort(l.Key(), planned+peerPortDrift) && !isPeerPort(l.Key(), current)
-		if mayBecomePeerPort && rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(r.vipFamilies...) {
+		if mayBecomePeerPort && source.FromAllowedCIDRs(l.Settings.AllowedCIDRs).BlocksSomeClients(r.vipFamilies...) {
 			add(l.Key(), addsListener)
 		}
 	}
@@ -94,5 +95,5 @@ func (r *resolver) countListeners() (current, planned int) {
 // restrictsClients reports whether the port's listener is meant to block some clients.
 func (r *resolver) restrictsClients(p *portIntent) bool {
 	_, manual := r.manualSettings.ValueForPort(p.key, sourceRangesSetting)
-	return manual || slices.ContainsFunc([]rangesIntent{r.ranges, r.listenerRanges(p)}, func(ranges rangesIntent) bool { return ranges.blocksSomeClients(r.vipFamilies...) })
+	return manual || slices.ContainsFunc([]source.Ranges{r.ranges, r.listenerRanges(p)}, func(ranges source.Ranges) bool { return ranges.BlocksSomeClients(r.vipFamilies...) })
 }

@@ -8,8 +8,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
-	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/existing"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -23,53 +23,27 @@ import (
 //	any other            the requested value   the requested value
 type listenerBuilder struct {
 	*resolver
-	// adopted is true if another controller created the Service's resources on the load balancer. See Intent.Adopted.
-	adopted bool
-	// existing lists the Service's current listeners. A listener's pool is omitted if it does not belong to the
-	// Service.
-	existing []*tree.Listener
-	// existingByKey indexes the listeners in existing.
-	existingByKey map[tree.Key]*tree.Listener
-	portsByKey    map[tree.Key]*portIntent
-	// unattachedPools holds the Service's pools that have no listener, by the port number of their members.
-	unattachedPools map[int][]*tree.Pool
+	existing   existing.Resources
+	portsByKey map[tree.Key]*portIntent
 }
 
 func (r *resolver) newListenerBuilder() *listenerBuilder {
-	builder := &listenerBuilder{
-		resolver: r, adopted: r.Adopted(r.facts.Balancer, r.facts.Shared),
-		existingByKey: map[tree.Key]*tree.Listener{}, portsByKey: map[tree.Key]*portIntent{}, unattachedPools: map[int][]*tree.Pool{},
-	}
-	if r.facts.Balancer == nil {
-		return builder
-	}
+	builder := &listenerBuilder{resolver: r, existing: existing.Find(r.owner(), r.facts, &r.lastApplied), portsByKey: map[tree.Key]*portIntent{}}
 	for _, p := range lists.Pointers(r.ports) {
 		builder.portsByKey[p.key] = p
 	}
-	for _, pool := range lists.Pointers(r.facts.Balancer.Pools) {
-		if len(pool.Members) > 0 && r.isOwnBalancerName(owner.BalancerOfPartName(pool.Name)) {
-			port := pool.Members[0].Port
-			builder.unattachedPools[port] = append(builder.unattachedPools[port], pool)
-		}
-	}
-	for _, l := range r.facts.Balancer.Listeners {
-		if !r.ownsListenerOrPool(l.Tags, l.Name, l.Pool) {
-			continue
-		}
-		if l.Pool != nil && !r.ownsListenerOrPool(l.Pool.Tags, l.Pool.Name, l.Pool) {
-			l.Pool = nil
-		}
-		builder.existing = append(builder.existing, &l)
-		builder.existingByKey[l.Key()] = &l
-	}
 	return builder
+}
+
+func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
+	return builder.existing.Pool(p.key, int(p.port.NodePort), p.poolProtocol)
 }
 
 // setAdoptedDescription notes in the load balancer's description that another controller created it, if Octavia lacks
 // tags. Without tags, this controller identifies its cluster in the description, and so overwrites the text that showed
 // who created the load balancer.
 func (builder *listenerBuilder) setAdoptedDescription() {
-	if builder.adopted && !builder.caps.Has(tree.Tags) {
+	if builder.existing.Adopted && !builder.caps.Has(tree.Tags) {
 		builder.desired.Balancer.Description = builder.cluster.AdoptedBalancerDescription(builder.service)
 	}
 }
@@ -82,7 +56,7 @@ func (p *portIntent) hasInvalidAnnotation(names ...string) bool {
 // invalid: the port's existing listener or, for a new port, the result of findSimilarListener. It returns nil if the
 // annotation is valid or absent, or if there is no such listener.
 func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tree.Listener {
-	switch actual := builder.existingByKey[p.key]; {
+	switch actual := builder.existing.ByKey[p.key]; {
 	case !p.hasInvalidAnnotation(name):
 		return nil
 	case actual == nil:
@@ -151,15 +125,6 @@ func hasCookiePersistence(pool *tree.Pool, protocol tree.Protocol) bool {
 	return strings.HasSuffix(ptr.Deref(pool.Settings.Persistence, tree.Persistence{}).Type, "COOKIE")
 }
 
-// existingPool returns the pool of the port's listener, or nil. While the listener is being recreated, it returns the
-// unattached pool whose members use the port's NodePort.
-func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
-	if l := builder.existingByKey[p.key]; l != nil {
-		return l.Pool
-	}
-	return lists.Find(builder.unattachedPools[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.poolProtocol })
-}
-
 // findSimilarListener returns an existing listener from which the new port p can copy the named setting while its
 // annotation is invalid, or nil. A listener qualifies if it has a pool and the transport protocol of p, and if either
 // of these is true:
@@ -169,7 +134,7 @@ func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
 // A listener with the same listener protocol as p is preferred.
 func (builder *listenerBuilder) findSimilarListener(p *portIntent, name string) *tree.Listener {
 	key := p.annotations.keyOfInvalidAnnotation(name)
-	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {
+	similar := lists.Filter(builder.existing.Listeners, func(l *tree.Listener) bool {
 		if l.Pool == nil || l.Key().Transport != p.key.Transport {
 			return false
 		}

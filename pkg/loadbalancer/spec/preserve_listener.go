@@ -7,6 +7,7 @@ import (
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -59,7 +60,7 @@ func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 	}
 	p.tlsToMembers = nil
 	for _, name := range []string{setting.UseAppProtocol, setting.ForwardedFor, setting.ForwardedPort, setting.ForwardedProto} {
-		if requested && p.hasInvalidAnnotation(name) && builder.existingByKey[p.key] == nil {
+		if requested && p.hasInvalidAnnotation(name) && builder.existing.ByKey[p.key] == nil {
 			builder.failOnInvalidAnnotation(p, name)
 		}
 	}
@@ -75,7 +76,7 @@ func (builder *listenerBuilder) failOnInvalidAnnotation(p *portIntent, name stri
 // applies. A protocol is kept if it was set directly in Octavia, or if an annotation that selects it (use-app-protocol
 // or a header annotation) is invalid. An invalid annotation never turns TLS termination on or off.
 func (builder *listenerBuilder) findListenerToCopyProtocol(p *portIntent) *tree.Listener {
-	actual, from := builder.existingByKey[p.key], builder.stubListenerForManualProtocol(p)
+	actual, from := builder.existing.ByKey[p.key], builder.stubListenerForManualProtocol(p)
 	switch {
 	case p.hasExplicitProtocol || p.listenerProtocol == tree.TerminatedHTTPS:
 		return nil
@@ -160,21 +161,21 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 		return
 	}
 	manual := setting.SplitCommas(text)
-	restrictIPv6 := func(ranges rangesIntent) {
-		l.Settings.AllowedCIDRs = lists.Map(builder.restrictIPv6Ranges(ranges).prefixesForFamilies(builder.vipFamilies...), netip.Prefix.String)
+	restrictIPv6 := func(ranges source.Ranges) {
+		l.Settings.AllowedCIDRs = lists.Map(builder.restrictIPv6Ranges(ranges).ForFamilies(builder.vipFamilies...), netip.Prefix.String)
 	}
 	switch {
 	case !isManual && builder.listenersCanRestrictClients() && builder.legacyRestriction.covers(p.key):
 		restrictIPv6(builder.listenerRanges(p))
 	case !isManual && builder.listenersCanRestrictClients() && builder.ipv4Restriction.appliesTo(p):
-		l.Settings.AllowedCIDRs = lists.Map(builder.listenerRanges(p).prefixesForFamilies(builder.vipFamilies...), netip.Prefix.String)
+		l.Settings.AllowedCIDRs = lists.Map(builder.listenerRanges(p).ForFamilies(builder.vipFamilies...), netip.Prefix.String)
 	case !isManual, builder.internalBehindFloatingIP:
 		builder.preserveEmptyAllowedCIDRs(p, l)
 	case !builder.caps.Has(tree.AllowedCIDRs):
 		builder.report.Reject("port "+p.key.String(), text, "are allowed CIDRs that were set manually, and that "+problem.DescribeOctavia(builder.caps)+" cannot enforce",
-			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
-	case builder.restrictsIPv6() && hasIPv6Internet(access.Listed(manual)):
-		restrictIPv6(rangesFromAllowedCIDRs(manual))
+			"choose another provider with lb-provider, or list the clients in "+source.Field)
+	case builder.restrictsIPv6() && source.HasIPv6Internet(access.Listed(manual)):
+		restrictIPv6(source.FromAllowedCIDRs(manual))
 	default:
 		l.Settings.AllowedCIDRs = manual
 	}
@@ -183,11 +184,11 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 // preserveEmptyAllowedCIDRs keeps an existing listener's empty list of allowed CIDRs if the Service allows all clients.
 // An empty list already allows all clients, so an update to 0.0.0.0/0 or ::/0 would have no effect.
 func (builder *listenerBuilder) preserveEmptyAllowedCIDRs(p *portIntent, l *tree.Listener) {
-	actual := builder.existingByKey[p.key]
+	actual := builder.existing.ByKey[p.key]
 	if actual == nil || actual.Settings.AllowedCIDRs == nil || l.Settings.AllowedCIDRs == nil {
 		return
 	}
-	if len(actual.Settings.AllowedCIDRs) == 0 && !builder.ranges.blocksSomeClients(builder.vipFamilies...) {
+	if len(actual.Settings.AllowedCIDRs) == 0 && !builder.ranges.BlocksSomeClients(builder.vipFamilies...) {
 		l.Settings.AllowedCIDRs = []string{}
 	}
 }
@@ -198,7 +199,7 @@ func (builder *listenerBuilder) preservedMetricsListeners() (preserved []tree.Li
 	if !builder.annotations.invalid.has(setting.PromPort) {
 		return nil
 	}
-	for _, l := range builder.existing {
+	for _, l := range builder.existing.Listeners {
 		if l.Protocol == tree.Prometheus && builder.portsByKey[l.Key()] == nil {
 			preserved = append(preserved, tree.Listener{
 				Name: l.Name, Tags: l.Tags, Protocol: l.Protocol, Port: l.Port,

@@ -134,7 +134,7 @@ func (builder *listenerBuilder) getsMonitorByDefault(p *portIntent) bool {
 	case !builder.manualSettings.HasServiceWideValue(stored.NoHealthMonitor):
 		return true
 	}
-	return builder.existingByKey[p.key] == nil && slices.ContainsFunc(builder.existing, func(l *tree.Listener) bool { return httpMonitorPortOf(l.Pool) == p.healthCheckNodePort })
+	return builder.existing.ByKey[p.key] == nil && slices.ContainsFunc(builder.existing.Listeners, func(l *tree.Listener) bool { return httpMonitorPortOf(l.Pool) == p.healthCheckNodePort })
 }
 
 // newMonitorFrom returns a monitor for the port with the type of other. It also copies the HTTP method, path and expected

@@ -28,7 +28,7 @@ func (builder *listenerBuilder) preserveMethod(p *portIntent) {
 // reuseAdoptedPool gives the desired pool the ID of the port's existing pool, if another controller created the load
 // balancer. Without the ID, a pool that an operator renamed or created would not be recognized, and would be replaced.
 func (builder *listenerBuilder) reuseAdoptedPool(p *portIntent, desired *tree.Pool) {
-	if actual := builder.existingPool(p); builder.adopted && actual != nil && len(actual.ListenerIDs) == 1 {
+	if actual := builder.existingPool(p); builder.existing.Adopted && actual != nil && len(actual.ListenerIDs) == 1 {
 		desired.ID = actual.ID
 	}
 }
@@ -52,7 +52,7 @@ func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []
 		if m.MonitorPort != nil && monitorPort != nil {
 			m.MonitorPort = monitorPort
 		}
-		if builder.adopted {
+		if builder.existing.Adopted {
 			if !owner.IsTrialMemberName(actual.Name) {
 				m.Name = cmp.Or(actual.Name, m.Name)
 			}
@@ -61,7 +61,7 @@ func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []
 		if tuned {
 			m.Backup = actual.Backup
 			m.MonitorAddress = actual.MonitorAddress
-			setWeight(m, builder.undrainedWeight(actual))
+			setWeight(m, builder.existing.UndrainedWeight(actual))
 		}
 		if tuned && m.MonitorPort != nil && monitorPort != nil {
 			m.MonitorPort = cmp.Or(actual.MonitorPort, monitorPort)
@@ -78,13 +78,4 @@ func setWeight(m *tree.Member, weight int) {
 	} else {
 		m.DrainedFrom = weight
 	}
-}
-
-// undrainedWeight returns the weight of an existing member or, if it is draining, the weight that it had before.
-func (builder *listenerBuilder) undrainedWeight(m *tree.Member) int {
-	weight := cmp.Or(ptr.Deref(m.Weight, 1), m.DrainedFrom)
-	if builder.wasDrainedByV020(weight) {
-		return 1
-	}
-	return weight
 }

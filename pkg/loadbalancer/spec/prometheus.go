@@ -10,6 +10,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -49,12 +50,12 @@ func (r *resolver) buildMetricsListeners() []tree.Listener {
 		Name: owner.PartName("listener", len(r.ports), r.balancerName), Tags: []string{r.balancerName},
 		Protocol: tree.Prometheus, Port: r.prometheus.port.Value,
 	}
-	ranges := rangesIntent(r.prometheus.ranges)
-	l.Settings.AllowedCIDRs = lists.Map(ranges.prefixesForFamilies(r.vipFamilies...), netip.Prefix.String)
+	ranges := source.Ranges(r.prometheus.ranges)
+	l.Settings.AllowedCIDRs = lists.Map(ranges.ForFamilies(r.vipFamilies...), netip.Prefix.String)
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:
 		r.report.Reject(setting.Prefix+setting.PromRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")
-	case r.hasVIPSecurityGroups() && ranges.blocksSomeClients(r.vipFamilies...):
+	case r.hasVIPSecurityGroups() && ranges.BlocksSomeClients(r.vipFamilies...):
 		r.report.Reject(setting.Prefix+setting.PromRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+setting.VipGroups)
 	case r.hasVIPSecurityGroups(), r.needsEmptyAllowedCIDRs(ranges):
 		l.Settings.AllowedCIDRs = []string{}

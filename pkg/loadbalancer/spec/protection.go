@@ -130,7 +130,7 @@ func (r *resolver) wouldWiden(missing *missingProtection, p *portIntent) bool {
 
 // ownListener returns the Service's existing listener for the port, or nil.
 func (r *resolver) ownListener(p *portIntent) *tree.Listener {
-	if l := r.actualListener(p.key); l != nil && r.ownsListenerOrPool(l.Tags, l.Name, l.Pool) {
+	if l := r.actualListener(p.key); l != nil && r.owner().Owns(l.Tags, l.Name, l.Pool) {
 		return l
 	}
 	return nil
@@ -165,7 +165,7 @@ func (r *resolver) findServingPorts() map[string]bool {
 		for _, p := range lists.Pointers(r.ports) {
 			// A pool without a listener shows that the listener was deleted. A pool of another protocol may instead
 			// have been created for a listener with TLS that was never added.
-			if builder.existingByKey[p.key] != nil || builder.existingPool(p) != nil {
+			if builder.existing.ByKey[p.key] != nil || builder.existingPool(p) != nil {
 				ports = append(ports, p.key.String())
 			}
 		}
@@ -190,7 +190,7 @@ func (r *resolver) hasLostBalancer() bool {
 	if b == nil {
 		return true
 	}
-	joined := slices.ContainsFunc(b.Tags, r.isOwnBalancerName) || len(r.ownListeners()) > 0
+	joined := slices.ContainsFunc(b.Tags, r.owner().HasBalancerName) || len(r.ownListeners()) > 0
 	return r.facts.Shared && r.lastApplied.SharedWith.Is(b.Label()) && !joined
 }
 
@@ -248,7 +248,8 @@ func (p *portIntent) dropsTLSToMembers() bool {
 
 // ListenersOfOthers returns the listeners of b that do not belong to the Service.
 func (intent Intent) ListenersOfOthers(b *tree.Balancer) []tree.Listener {
-	return lists.Filter(b.Listeners, func(l tree.Listener) bool { return !intent.ownsListenerOrPool(l.Tags, l.Name, l.Pool) })
+	o := intent.owner()
+	return lists.Filter(b.Listeners, func(l tree.Listener) bool { return !o.Owns(l.Tags, l.Name, l.Pool) })
 }
 
 // AsNewService returns a copy of the input in which the Service has just been created from its manifest. shared is true

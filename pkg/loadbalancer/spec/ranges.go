@@ -12,29 +12,20 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// rangesIntent holds the sorted source ranges of a Service. An empty list allows all clients.
-type rangesIntent setting.Value[[]netip.Prefix]
-
-const sourceRangesField = "spec.loadBalancerSourceRanges"
-
-func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
+func (s annotationScope) readSourceRanges(service *v1.Service) source.Ranges {
 	annotated := s.cidrs(setting.SourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
-		return rangesIntent(annotated)
+		return source.Ranges(annotated)
 	}
 	prefixes, err := ips.ParsePrefixes(service.Spec.LoadBalancerSourceRanges)
 	if err != nil {
-		s.Reject(sourceRangesField, "", err.Error(), "use address/length, such as 192.0.2.0/24")
+		s.Reject(source.Field, "", err.Error(), "use address/length, such as 192.0.2.0/24")
 	}
-	return rangesIntent{Value: prefixes, Key: sourceRangesField}
-}
-
-// rangesFromAllowedCIDRs converts the allowed CIDRs of a listener to source ranges.
-func rangesFromAllowedCIDRs(cidrs []string) rangesIntent {
-	return rangesIntent{Value: access.Listed(cidrs)}
+	return source.Ranges{Value: prefixes, Key: source.Field}
 }
 
 // currentClients returns the clients that the port's listener or, with ovn, the controller's own security group rules
@@ -62,31 +53,6 @@ func (r *resolver) managedRules() access.Groups {
 	return *r.managedGroups
 }
 
-// clients returns the clients that the source ranges admit.
-func (i rangesIntent) clients() access.Clients {
-	if len(i.Value) == 0 {
-		return access.All()
-	}
-	return i.Value
-}
-
-func hasIPv6Internet(clients access.Clients) bool {
-	return slices.ContainsFunc(clients, ips.IPv6Internet)
-}
-
-// blocksSomeClients reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone
-// blocks all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
-func (i rangesIntent) blocksSomeClients(families ...v1.IPFamily) bool {
-	return !i.clients().HasAll(families...)
-}
-
-// prefixesForFamilies returns the source ranges of the given IP families, or their /0 prefixes if the Service has no
-// ranges. The result is empty if all ranges belong to another family. That allows no client, and must never be treated
-// as allowing all.
-func (i rangesIntent) prefixesForFamilies(families ...v1.IPFamily) []netip.Prefix {
-	return i.clients().In(families...)
-}
-
 // Confined returns a copy of the intent that allows only internal clients. It is for an internal Service whose load
 // balancer has a floating IP. Public IPv4 source ranges, including the default 0.0.0.0/0, are narrowed to the project's
 // internal subnets and the cluster's pods. ok is false if the cloud cannot enforce this.
@@ -103,7 +69,7 @@ func (intent Intent) Confined(f facts.Facts) (confined Intent, ok bool) {
 	external := f.ExternalSubnetCIDRs()
 	private := func(p netip.Prefix) bool { return neutron.Private(p) && !slices.ContainsFunc(external, p.Overlaps) }
 	var allowed []netip.Prefix
-	for _, requested := range intent.ranges.prefixesForFamilies(v1.IPv4Protocol) {
+	for _, requested := range intent.ranges.ForFamilies(v1.IPv4Protocol) {
 		if private(requested) {
 			allowed = append(allowed, requested)
 		} else {
@@ -113,7 +79,7 @@ func (intent Intent) Confined(f facts.Facts) (confined Intent, ok bool) {
 	if len(allowed) == 0 {
 		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // matches no client, whereas an empty list would allow all
 	}
-	allowed = append(allowed, intent.ranges.prefixesForFamilies(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
+	allowed = append(allowed, intent.ranges.ForFamilies(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
 	intent.ranges.Value = ips.SortPrefixes(allowed)
 	intent.internalBehindFloatingIP = true
 	if byListeners {

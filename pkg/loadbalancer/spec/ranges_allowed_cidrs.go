@@ -6,6 +6,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -16,7 +17,7 @@ func (r *resolver) desiredAllowedCIDRs() []string {
 	case r.hasVIPSecurityGroups() && r.caps.Has(tree.AllowedCIDRs), r.needsEmptyAllowedCIDRs(r.ranges):
 		return []string{}
 	case r.caps.Has(tree.AllowedCIDRs):
-		ranges := r.ranges.prefixesForFamilies(r.vipFamilies...)
+		ranges := r.ranges.ForFamilies(r.vipFamilies...)
 		if len(ranges) == 0 {
 			r.report.Reject(r.ranges.Key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners keep their current allowed CIDRs", "add a range in an IP family of the load balancer")
 		}
@@ -28,9 +29,9 @@ func (r *resolver) desiredAllowedCIDRs() []string {
 // needsEmptyAllowedCIDRs reports whether a dual-stack load balancer must express "allow all" as an empty list rather
 // than as 0.0.0.0/0 and ::/0. Some Octavia versions reject a list that mixes IP families. If an existing listener has a
 // mixed list, this cloud evidently accepts one, and the result is false.
-func (r *resolver) needsEmptyAllowedCIDRs(ranges rangesIntent) bool {
+func (r *resolver) needsEmptyAllowedCIDRs(ranges source.Ranges) bool {
 	cidrsOfOneFamily := r.caps.Has(tree.AllowedCIDRs) && !r.caps.Has(tree.DualStackCIDRs)
-	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.blocksSomeClients(r.vipFamilies...) {
+	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.BlocksSomeClients(r.vipFamilies...) {
 		return false
 	}
 	return r.facts.Balancer == nil || !slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {

@@ -63,8 +63,9 @@ func (r *resolver) ownListeners() []*tree.Listener {
 	if r.facts.Balancer == nil {
 		return nil
 	}
+	o := r.owner()
 	return lists.Filter(lists.Pointers(r.facts.Balancer.Listeners), func(l *tree.Listener) bool {
-		return r.ownsListenerOrPool(l.Tags, l.Name, l.Pool)
+		return o.Owns(l.Tags, l.Name, l.Pool)
 	})
 }
 
@@ -113,7 +114,7 @@ func (r *resolver) losesListenerRestriction() bool {
 // checkSourceRangesEnforced checks that the cloud enforces the source ranges. If that is uncertain, it only warns.
 func (r *resolver) checkSourceRangesEnforced() {
 	key := r.ranges.Key
-	if key == "" || !r.ranges.blocksSomeClients(r.vipFamilies...) {
+	if key == "" || !r.ranges.BlocksSomeClients(r.vipFamilies...) {
 		return
 	}
 	reason, advice := problem.SourceRangesNotEnforced, "open the NodePorts only in the managed security groups, or use another provider with lb-provider"
@@ -153,7 +154,7 @@ func (r *resolver) findSourceRangeLeak(ports []portIntent) (found accessLeak) {
 		return r.findAmphoraAccessLeak()
 	}
 	for _, family := range r.vipFamilies {
-		if r.ranges.blocksSomeClients(family) {
+		if r.ranges.BlocksSomeClients(family) {
 			found = worseLeak(found, r.adjustLeakSeverity(r.findSourceRangeLeakForFamily(family, ports), family))
 		}
 	}
@@ -169,7 +170,7 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []port
 	case !r.managedGroupEnforcesRanges():
 		return accessLeak{cause: "the provider ovn cannot restrict clients, and manage-security-groups is disabled", certain: true, public: true}
 	}
-	clusterAddrs, clients := r.clusterAddresses(), r.ranges.prefixesForFamilies(family)
+	clusterAddrs, clients := r.clusterAddresses(), r.ranges.ForFamilies(family)
 	// Search the nodes' security groups for three kinds of rules:
 	//   - public: the rule allows internet addresses outside the source ranges.
 	//   - private: the rule allows any addresses outside the source ranges and the cluster.
@@ -195,7 +196,7 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []port
 // In the last two cases, the source ranges suggest that the user accepts these clients anyway.
 func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
 	if !r.isPubliclyReachable(family) {
-		allPrivate := !slices.ContainsFunc(ips.PrefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.prefixesForFamilies(family)) })
+		allPrivate := !slices.ContainsFunc(ips.PrefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.ForFamilies(family)) })
 		return accessLeak{cause: found.cause, host: found.host, certain: found.certain && !allPrivate && !r.allowsAllOnlyInOtherFamily(family)}
 	}
 	if r.allowsAllOnlyInOtherFamily(family) {
@@ -207,8 +208,8 @@ func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) acce
 // allowsAllOnlyInOtherFamily reports whether an external, dual-stack Service has no source range of the given IP family,
 // but allows all clients of the other family. An example is IPv6 if the only range is 0.0.0.0/0.
 func (r *resolver) allowsAllOnlyInOtherFamily(family v1.IPFamily) bool {
-	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.blocksSomeClients(ips.OtherFamily(family))
-	return !r.internal && len(r.ranges.prefixesForFamilies(family)) == 0 && otherIsOpen
+	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.BlocksSomeClients(ips.OtherFamily(family))
+	return !r.internal && len(r.ranges.ForFamilies(family)) == 0 && otherIsOpen
 }
 
 // isPubliclyReachable reports whether the load balancer has a public address of the IP family.
@@ -237,7 +238,7 @@ func (r *resolver) findAmphoraAccessLeak() accessLeak {
 func (r *resolver) warnIfFamilyHasNoRanges() {
 	for _, family := range r.families {
 		published := len(r.vipFamilies) > 1 && slices.Contains(r.vipFamilies, family)
-		if published && len(r.ranges.prefixesForFamilies(family)) == 0 {
+		if published && len(r.ranges.ForFamilies(family)) == 0 {
 			r.report.Warn(problem.AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.Key, family, family, access.AnyAddress[family])
 		}
 	}

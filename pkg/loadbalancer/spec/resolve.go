@@ -186,7 +186,7 @@ func (r *resolver) resolveVIPSecurityGroups() {
 	if len(groups.Value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
 		r.report.RejectUnsupported(r.caps, setting.VipGroups, groups.Key)
 	}
-	if r.hasVIPSecurityGroups() && r.ranges.blocksSomeClients(r.vipFamilies...) {
+	if r.hasVIPSecurityGroups() && r.ranges.BlocksSomeClients(r.vipFamilies...) {
 		r.report.Reject(r.ranges.Key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+setting.VipGroups)
 	}
 }

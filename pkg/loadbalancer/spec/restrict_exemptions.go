@@ -110,7 +110,7 @@ func (in Input) valuesInUse() sets.Set[settingValue] {
 	identity := Intent{cluster: in.Cluster, service: ServiceOf(in.Service)}
 	listeners := lists.Filter(lists.Pointers(b.Listeners), func(l *tree.Listener) bool {
 		services := owner.ServicesOfPart(l.Tags, l.Name)
-		return len(services) == 0 && in.actual.Owned || slices.ContainsFunc(services, identity.isOwnBalancerName)
+		return len(services) == 0 && in.actual.Owned || slices.ContainsFunc(services, identity.owner().HasBalancerName)
 	})
 	if len(listeners) == 0 && !in.actual.Owned {
 		return all

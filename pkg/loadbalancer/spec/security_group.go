@@ -188,8 +188,8 @@ func (r *resolver) memberSubnetCIDRs(family v1.IPFamily) []netip.Prefix {
 
 // clientCIDRs returns the sources that the security group must allow if the provider preserves client addresses.
 func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []netip.Prefix {
-	all := r.ranges.prefixesForFamilies(family)
-	if !r.ranges.blocksSomeClients(family) {
+	all := r.ranges.ForFamilies(family)
+	if !r.ranges.BlocksSomeClients(family) {
 		return all
 	}
 	monitored := slices.ContainsFunc(r.desired.Balancer.Listeners, func(l tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor != nil })

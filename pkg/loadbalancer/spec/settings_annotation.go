@@ -11,6 +11,7 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -118,7 +119,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	if !complete {
 		all = all.Merge(intent.lastApplied)
 		all.Protections, all.AdmittedPorts = intent.applied.Protections, intent.applied.AdmittedPorts
-		if restrictsIPv4(&intent.applied) {
+		if source.RestrictsIPv4(&intent.applied) {
 			all.OpenIPv4Ports = intent.applied.OpenIPv4Ports
 		}
 	}
@@ -185,7 +186,7 @@ func (intent Intent) SettingsAhead(actual tree.Actual) string {
 	next := intent.lastAppliedWithManualCIDRs()
 	if intent.hasIngress && next.Exists() {
 		next.AdmittedPorts = cmp.Or(intent.applied.AdmittedPorts, next.AdmittedPorts)
-		if restrictsIPv4(&intent.applied) {
+		if source.RestrictsIPv4(&intent.applied) {
 			next.OpenIPv4Ports = intent.applied.OpenIPv4Ports
 		}
 	}

@@ -118,7 +118,7 @@ func countItems(list string) int {
 // existingListenerWithNewMembers returns the desired listener for a port of a Service that exceeds a size limit: a copy
 // of the existing listener with updated members. It returns nil if the port has no listener.
 func (builder *listenerBuilder) existingListenerWithNewMembers(p *portIntent) *tree.Listener {
-	actual := builder.existingByKey[p.key]
+	actual := builder.existing.ByKey[p.key]
 	if actual == nil {
 		return nil
 	}

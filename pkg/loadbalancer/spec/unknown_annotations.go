@@ -90,7 +90,7 @@ func (intent *Intent) satisfies(a unknownAnnotation) bool {
 	case a.meant == config.TLS: // it may request more than the Service's certificate provides, such as client certificates
 		return false
 	case a.meant == config.SourceRanges && a.intended == "": // it stands for no particular setting, so any limit will do
-		isOpen := func(family v1.IPFamily) bool { return !intent.ranges.blocksSomeClients(family) }
+		isOpen := func(family v1.IPFamily) bool { return !intent.ranges.BlocksSomeClients(family) }
 		return !slices.ContainsFunc(intent.families, isOpen) || len(intent.creation.vipGroups.Value) > 0
 	default:
 		return intent.hasProtection(a.meant)

@@ -193,7 +193,7 @@ func (r *resolver) checkInternalVIP() {
 		case !r.facts.IsExternalNetwork(network), key == "" && r.config.InternalLB:
 		case rejects:
 			r.report.Reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
-		case r.hasSourceRanges && !r.ranges.blocksSomeClients(r.vipFamilies...):
+		case r.hasSourceRanges && !r.ranges.BlocksSomeClients(r.vipFamilies...):
 			r.report.Advise(problem.OnExternalNetwork, "the Service is internal, but %s allows all clients, who can reach its load balancer on external network %s without a floating IP; "+
 				"if that is not intended, narrow the ranges, or recreate the Service with the %s of a private network", r.ranges.Key, network, setting.SubnetID)
 		}

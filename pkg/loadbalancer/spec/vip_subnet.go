@@ -112,7 +112,7 @@ func (r *resolver) wantsVIPOfFamily(family v1.IPFamily) bool {
 // for example because all source ranges have that family.
 func (r *resolver) settingsSuggestIPFamily(family v1.IPFamily) bool {
 	chosen := family == v1.IPv6Protocol && r.vip.placementAnnotationKey() != ""
-	return chosen || len(r.ranges.prefixesForFamilies(ips.OtherFamily(family))) == 0
+	return chosen || len(r.ranges.ForFamilies(ips.OtherFamily(family))) == 0
 }
 
 // checkVIPFamily warns if the load balancer has no VIP in any IP family of the Service, unless the Service's settings
