@@ -61,16 +61,17 @@ UNIT = $(shell go list ./... | grep -vE '^underlay/test/(alerts|conformance|cont
 
 # quick_test runs the packages $(1), and no labs but those on the Kubernetes of the demo.
 # The slowest of QUICK_PACKAGES start first. test/week has only a slow test, so it is not even linked.
-quick_test     = $(NO_CLOUD) UNDERLAY_LABS=demo GOGC=300 $(QUICK) $(SUMMARY) --hide-summary=skipped -- $(TEST_FLAGS) -short -p 4 -count=1 $(1)
+quick_test     = $(NO_CLOUD) UNDERLAY_LABS=demo UNDERLAY_SLOW=$(SLOW) GOGC=300 $(QUICK) $(SUMMARY) --hide-summary=skipped -- $(TEST_FLAGS) -short -p 4 -count=1 $(1)
 QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./cli/commands/cleanup ./test/agreement ./test/servers $(filter-out underlay/test/week,$(UNIT))
 
 # importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
 importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \
 	./cmd/... ./cli/... ./internal/... ./pkg/... ./sandbox/openstack/... | grep -E ' ($(3)) ' | cut -d' ' -f1)
 
-# CONCURRENT packages import sync; test-short runs the RACED ones. The tests of handover are too slow for that.
+# CONCURRENT packages import sync; test-short runs the RACED ones, which are those of the controllers.
+# The tests of handover are too slow for the race detector.
 CONCURRENT = $(filter-out underlay/cli/handover,$(call importing,Imports,Imports,sync|sync/atomic))
-RACED      = $(filter-out underlay/cmd/%,$(CONCURRENT))
+RACED      = $(filter-out underlay/cmd/% underlay/cli/%,$(CONCURRENT))
 
 # The service controller of k8s.io/cloud-provider v0.37.4 writes its cache without a lock (controller.go:339), which any
 # test with node changes can hit. Only that package is left uninstrumented.
@@ -94,7 +95,7 @@ demo: ## Run Underlay on a real Kubernetes and a simulated OpenStack
 		$(QUICK) $(GO) build -o $(BIN)/start-demo ./hack/demo
 	@$(QUICK) $(BIN)/start-demo $(DEMO_FLAGS)
 
-test: ## Run the quick tests, without root (PACKAGES=)
+test: ## Run the quick tests, without root (PACKAGES=, SLOW=1)
 ifneq ($(PACKAGES),)
 	@$(call quick_test,$(PACKAGES))
 else
@@ -210,18 +211,15 @@ test-unit: ## All tests of packages; fails below 80 % coverage
 		-- $(TEST_FLAGS) -count=1 -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover $(UNIT) | \
 		go run ./hack/coverage -min 80 -only '^underlay/(cli|pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
 
-test-short: ## What make test leaves to CI: slow tests, the race detector
+test-short: ## What make test leaves to CI: crashes, the race detector
 	@SHORT=1 hack/parts test-slow test-race
-
-# SLOW packages have short tests that make test skips.
-SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' $(SOURCES) | sed 's|/[^/]*$$||; s|^|underlay/|'))
 
 # CRASH_TESTS fail or kill a controller at each of its calls. They are too large for the race detector.
 CRASH_TESTS := -run '^Test(Faults|(Group)?Lifecycle)_' ./pkg/loadbalancer ./pkg/routes ./pkg/volumes/controller
 
 test-slow: ## The part of test-short without the race detector
 	@$(NO_CLOUD) UNDERLAY_WITHOUT=all GOGC=300 $(SUMMARY) --hide-summary=skipped -- $(TEST_FLAGS) \
-		-short -count=1 -p 3 ./pkg/loadbalancer ./test/e2e ./sandbox/demo $(SLOW)
+		-short -count=1 -p 3 ./test/e2e ./sandbox/demo ./test/week
 	@$(NO_CLOUD) GOGC=300 $(TEST) $(CRASH_TESTS)
 
 # A lab that does not skip builds or installs something into the cache folder, which stays empty otherwise.

@@ -29,6 +29,6 @@ jobs:
       - run: make kubernetes
       - run: make verify
       # CI=true would fail the tests that need root on Debian. .ci/run has those.
-      - run: env -u CI make test
+      - run: env -u CI make test SLOW=1
       - run: env -u CI make test-short
       - run: make release PLATFORMS=linux/amd64 RELEASE_FLAGS=-complete

@@ -33,6 +33,15 @@ func TestMakefile_TestPackages(t *testing.T) {
 	}
 }
 
+func TestMakefile_SlowTestsRunOnRequest(t *testing.T) {
+	const showSlow = `printf '%s\n' '#!/bin/sh' 'echo "slow=$UNDERLAY_SLOW: $*" >&2' >path/go; `
+	for command, want := range map[string]string{"make test PACKAGES=./pkg/routes": "slow=: tool", runCI: "slow=1: tool"} {
+		if out, err := runHollow(t, showSlow+command); err != nil || !strings.Contains(out, want) {
+			t.Errorf("%s: got %v and\n%swant %s", command, err, out, want)
+		}
+	}
+}
+
 func TestMakefile_ReleaseTests(t *testing.T) {
 	const showLabs = `printf '%s\n' '#!/bin/sh' 'echo "$UNDERLAY_LABS: $*" >&2' >path/go; `
 	for command, want := range map[string][]string{

@@ -70,11 +70,14 @@ func UnlessLinux(t testing.TB, need string) {
 	}
 }
 
-// Slow skips a test in make test. It is for tests that compute for some seconds, and that CI must run.
+// SlowVariable, if it is not empty, makes the slow tests run beside the quick ones.
+const SlowVariable = "UNDERLAY_SLOW"
+
+// Slow skips a test in make test, unless SLOW=1 is set. It is for tests that compute for some seconds, and that CI must run.
 func Slow(t testing.TB) {
 	t.Helper()
-	if os.Getenv(LabsVariable) == "demo" {
-		t.Skip("slow: run make test-short")
+	if os.Getenv(LabsVariable) == "demo" && os.Getenv(SlowVariable) == "" {
+		t.Skip("slow: run make test SLOW=1")
 	}
 }
 
