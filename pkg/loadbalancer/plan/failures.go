@@ -213,7 +213,7 @@ func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed boo
 		return DeleteListener{ID: listener.ID, Key: key, Why: why}, true
 	}
 	d, old, now := differences{}, before.Listener(key).Settings.TLS(), listener.Settings.TLS()
-	if back := changedListenerSettings(&d, &old, &now); !d.empty() {
+	if back := changedSettings(&d, &old, &now); !d.empty() {
 		return UpdateListener{ID: listener.ID, Key: key, Settings: back, Why: why}, true
 	}
 	return nil, true

@@ -83,7 +83,7 @@ func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) [
 
 func (pl *planner) updateListener(want, existing *tree.Listener, ref *PoolRef) []step.Step {
 	d := differences{}
-	update := UpdateListener{ID: existing.ID, Key: existing.Key(), Settings: changedListenerSettings(&d, &want.Settings, &existing.Settings)}
+	update := UpdateListener{ID: existing.ID, Key: existing.Key(), Settings: changedSettings(&d, &want.Settings, &existing.Settings)}
 	if ref != nil && (existing.Pool == nil || existing.Pool.ID != ref.ID) {
 		update.Pool = ref
 		d.add("switches to another pool")

@@ -1,11 +1,11 @@
 package plan
 
 import (
-	"reflect"
 	"slices"
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/access"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -51,7 +51,7 @@ func (pl *planner) describeMissingInListener(want *tree.Listener) string {
 		return "the protocol"
 	case pl.sourceRangesMayDiffer(want.Settings.AllowedCIDRs, existing):
 		return "the source ranges"
-	case isListenerSettingMissing(&want.Settings, &existing.Settings):
+	case setting.Lacks(&want.Settings, &existing.Settings):
 		return "a setting"
 	case want.Pool == nil:
 		return ""
@@ -74,22 +74,6 @@ func (pl *planner) sourceRangesMayDiffer(want []string, existing *tree.Listener)
 	return !wanted.Equal(reported) || ownUpdateFailed && !wanted.Equal(access.All().At(pl.balancer))
 }
 
-// isListenerSettingMissing reports whether the existing listener lacks a desired setting. Extra headers, extra SNI
-// certificates and HSTS that is no longer desired do not count.
-func isListenerSettingMissing(want, existing *tree.ListenerSettings) bool {
-	change := changedListenerSettings(&differences{}, want, existing)
-	for header, value := range change.InsertHeaders {
-		if existing.InsertHeaders[header] != value {
-			return true
-		}
-	}
-	if !containsAll(existing.SNIContainerRefs, change.SNIContainerRefs) || isNonZero(change.HSTS) {
-		return true
-	}
-	change.InsertHeaders, change.SNIContainerRefs, change.HSTS = nil, nil, nil
-	return !reflect.ValueOf(change).IsZero()
-}
-
 // monitorMismatchAffectsTraffic reports whether the health monitor differs from the desired one in a situation where
 // that affects clients: a member is marked as down, or the monitor is what selects the nodes that have a pod
 // (externalTrafficPolicy: Local).
@@ -101,9 +85,7 @@ func monitorMismatchAffectsTraffic(want, existing *tree.Pool) bool {
 	if want.Monitor == nil || existing.Monitor == nil {
 		return (want.Monitor != nil) != (existing.MonitorID != "")
 	}
-	d := differences{}
-	changedMonitorSettings(&d, want.Monitor, existing.Monitor)
-	return want.Monitor.Type != existing.Monitor.Type || !d.empty()
+	return want.Monitor.Type != existing.Monitor.Type || setting.Lacks(want.Monitor, existing.Monitor)
 }
 
 // describeMissingInPool describes what the existing pool is missing, such as "the members", or returns "". See Lacks.
@@ -111,8 +93,7 @@ func describeMissingInPool(want, existing *tree.Pool) string {
 	if existing == nil || existing.Protocol != want.Protocol || existing.Provisioning == tree.Failed {
 		return "the pool"
 	}
-	change := changedPoolSettings(&differences{}, &want.Settings, &existing.Settings)
-	if change.Method != nil || isNonZero(change.Persistence) || isNonZero(change.TLSEnabled) {
+	if setting.Lacks(&want.Settings, &existing.Settings) {
 		return "a setting"
 	}
 	monitored := existing.MonitorID != ""
@@ -128,7 +109,7 @@ func describeMissingInPool(want, existing *tree.Pool) string {
 	return ""
 }
 
-func isNonZero[T comparable](setting *T) bool {
+func isNonZero[T comparable](value *T) bool {
 	var none T
-	return setting != nil && *setting != none
+	return value != nil && *value != none
 }

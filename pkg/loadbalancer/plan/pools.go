@@ -57,7 +57,7 @@ func (pl *planner) ensureMembersAndMonitor(ref PoolRef, want, existing *tree.Poo
 
 func (pl *planner) updatePool(ref PoolRef, want, existing *tree.Pool) []step.Step {
 	d := differences{}
-	update := UpdatePool{Pool: ref, Settings: changedPoolSettings(&d, &want.Settings, &existing.Settings)}
+	update := UpdatePool{Pool: ref, Settings: changedSettings(&d, &want.Settings, &existing.Settings)}
 	// Add the Service's tag only if nothing else identifies the Service. A pool created by
 	// openstack-cloud-controller-manager has no tag and needs none, because its name identifies the Service.
 	tags := lists.Filter(want.Tags, func(tag string) bool { return tag != pl.desired.BalancerName })
@@ -81,7 +81,7 @@ func (pl *planner) updatePool(ref PoolRef, want, existing *tree.Pool) []step.Ste
 // hm_update).
 func (pl *planner) updateMonitor(ref PoolRef, want, existing *tree.Monitor) []step.Step {
 	d := differences{}
-	change := changedMonitorSettings(&d, want, existing)
+	change := changedSettings(&d, want, existing)
 	if !d.empty() && pl.balancer.Provider == tree.OVN {
 		change.Delay, change.Timeout, change.MaxRetries, change.MaxRetriesDown = want.Delay, want.Timeout, want.MaxRetries, want.MaxRetriesDown
 	}

@@ -1,4 +1,8 @@
-// Package setting declares the annotations of a Service of type LoadBalancer: their names, types and defaults.
+// Package setting declares the settings of a Service of type LoadBalancer.
+//
+// An Annotation has a name, a type and a default. A Row adds the field of the listener, pool or monitor that the annotation
+// sets, and what that requires of Octavia. Packages spec and plan loop over Rows, so a new setting needs only its row in
+// annotations_listener.go, its field in package tree, and its JSON in package openstack.
 package setting
 
 import (
@@ -64,6 +68,9 @@ type Annotation struct {
 	// PerPort is true if the annotation can be set for a single port as port.PORT.NAME, which overrides the
 	// Service-wide value. OnlyPort is true if the annotation has no Service-wide form.
 	PerPort, OnlyPort bool
+	// Certificate is true if the value refers to certificates in Barbican. cloud.conf can forbid those, and operators can
+	// renew them directly in Octavia.
+	Certificate bool
 	// Written is true if the controller writes the annotation, so that it is not parsed as a user setting.
 	Written bool
 	// Needs describes the Octavia API version or provider that the annotation requires.
@@ -97,8 +104,9 @@ var (
 	// Annotations lists the annotations of all groups.
 	Annotations []Annotation
 	ByName      = map[string]Annotation{}
-	// ListenerFieldSettings are the settings that map directly to one listener field. See declareListenerField.
-	ListenerFieldSettings []PortSetting
+	// Rows lists the settings that are fields of a listener, a pool or a monitor. RowByName indexes them.
+	Rows      []*Row
+	RowByName = map[string]*Row{}
 )
 
 // declare adds an annotation to the group, and returns a.Name, which callers use to look up the annotation's value.
@@ -148,7 +156,7 @@ func (a Annotation) CanonicalValue(text string) (string, bool) {
 // does. load-balancer-id is never forbidden, because the controller itself writes that annotation.
 func (a Annotation) Restriction() config.Restriction {
 	switch {
-	case a.Name == TlsContainer, a.Name == SniContainers:
+	case a.Certificate:
 		return config.RestrictCertificates
 	case a.Kind == UUID && a.Name != BalancerID, a.Kind == UUIDs, a.Name == FloatSubnet, a.Name == FloatSubnetTags, a.Name == Zone:
 		return config.RestrictCloudIDs

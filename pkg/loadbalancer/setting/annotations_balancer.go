@@ -33,7 +33,7 @@ var (
 		Meaning: "Description of the VIP port, to which the floating IP is attached. At most 255 characters."})
 	PublishedHostname = addressGroup.declare(Annotation{Name: "hostname", Kind: Hostname, Upstream: true,
 		Meaning: "Hostname to publish in the Service's status instead of the IP addresses."})
-	IpMode = addressGroup.declare(Annotation{Name: "ip-mode", Kind: Enum, Values: []string{"vip", "proxy"}, Default: "`proxy` with the PROXY protocol and when the load balancer terminates TLS, else `vip`",
+	IPMode = addressGroup.declare(Annotation{Name: "ip-mode", Kind: Enum, Values: []string{"vip", "proxy"}, Default: "`proxy` with the PROXY protocol and when the load balancer terminates TLS, else `vip`",
 		Meaning: "How clients within the cluster reach the address. With `vip` kube-proxy sends them to the pods directly, bypassing the load balancer; `proxy` is for Services that " +
 			"depend on the load balancer, for example for TLS termination."})
 )
@@ -67,7 +67,7 @@ var (
 		Meaning: "Tags for the Service's pools, in the format of `load-balancer-tags`. Upstream v1.36.0 ignores this annotation."})
 	SourceRanges = balancerGroup.declare(Annotation{Name: "service.beta.kubernetes.io/load-balancer-source-ranges", FullKey: true, Kind: CIDRs, Default: "everywhere", Upstream: true, Needs: "Octavia 2.12; with `ovn`: `manage-security-groups`",
 		Meaning: "Source ranges from which clients may connect. Used only if `spec.loadBalancerSourceRanges` is empty."})
-	VipGroups = balancerGroup.declare(Annotation{Name: "vip-security-group-ids", Kind: UUIDs, Needs: "Octavia 2.29, not `ovn`",
+	VIPGroups = balancerGroup.declare(Annotation{Name: "vip-security-group-ids", Kind: UUIDs, Needs: "Octavia 2.29, not `ovn`",
 		Meaning: "Your own security groups for the VIP port. They replace source ranges, which Octavia does not allow together with them. An empty value removes all groups; without the annotation, existing groups are kept."})
 	PromPort = balancerGroup.declare(Annotation{Name: "prometheus-port", Kind: Int, Min: 1, Max: 65535, Needs: "Octavia 2.25, not `ovn`",
 		Meaning: "Port at which the load balancer serves its own metrics to Prometheus, at `/metrics`. Needs `prometheus-source-ranges`."})

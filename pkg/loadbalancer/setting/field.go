@@ -2,6 +2,8 @@ package setting
 
 import (
 	"maps"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,170 +13,191 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Field reads and writes one setting of a listener, its pool or its health monitor as a string in annotation format.
+// Resource holds the mutable settings of one Octavia resource.
+type Resource interface {
+	tree.ListenerSettings | tree.PoolSettings | tree.Monitor
+}
+
+// Field is the place of a setting in a listener, a pool or a health monitor. It converts the value from and to the format
+// of annotations, and compares it.
 type Field struct {
-	// Get returns the value. ok is false if the listener lacks the value, or the controller does not manage it.
-	Get func(*tree.Listener) (text string, ok bool)
-	// Set writes the value. It replaces a pointer instead of writing through it, because several listeners can point to
-	// the same value.
-	Set func(*tree.Listener, string)
-	// Clear sets the value to nil, so that the controller does not manage it. It is called only for the fields in
-	// ListenerFieldSettings.
-	Clear func(*tree.Listener)
+	get func(*tree.Listener) (text string, ok bool)
+	// set replaces a pointer instead of writing through it, because several listeners can point to the same value. It
+	// does nothing if the listener lacks the pool or monitor.
+	set func(*tree.Listener, string)
+	// comparison is a comparison[R] for the field's Resource.
+	comparison any
 }
 
-// pointerField returns the accessors for a pointer setting, which is nil if the controller does not manage it. locate
-// returns the address of the pointer, or nil if the listener lacks the pool or monitor that has the setting.
-func pointerField[T any](locate func(*tree.Listener) **T, format func(T) string, parse func(string) (T, error)) Field {
+// Get returns the value in a listener, its pool or its monitor. ok is false if the field is nil or does not exist.
+func (f *Field) Get(l *tree.Listener) (text string, ok bool) { return f.get(l) }
+
+// valueType describes the Go type T of a field. All such types can be nil.
+type valueType[T any] struct {
+	isNil  func(T) bool
+	format func(T) string
+	// parse returns the field's new value. It must not modify old.
+	parse func(old T, text string) T
+	equal func(a, b T) bool
+	// covers reports whether actual has all that desired requests, even if it has more.
+	covers func(actual, desired T) bool
+}
+
+// newField returns the field at locate. label names it in the description of an update.
+func newField[R Resource, T any](label string, locate func(*R) *T, t valueType[T]) Field {
+	differs := func(desired, actual *R) bool {
+		want, have := *locate(desired), *locate(actual)
+		return !t.isNil(want) && !t.isNil(have) && !t.equal(want, have)
+	}
+	probe := new(R)
 	return Field{
-		Get: func(l *tree.Listener) (string, bool) {
-			if value := locate(l); value != nil && *value != nil {
-				return format(**value), true
+		get: func(l *tree.Listener) (string, bool) {
+			if r := resourceOf[R](l); r != nil && !t.isNil(*locate(r)) {
+				return t.format(*locate(r)), true
 			}
 			return "", false
 		},
-		Set: func(l *tree.Listener, text string) {
-			if value, err := parse(text); err == nil {
-				*locate(l) = &value
+		set: func(l *tree.Listener, text string) {
+			if r := resourceOf[R](l); r != nil {
+				*locate(r) = t.parse(*locate(r), text)
 			}
 		},
-		Clear: func(l *tree.Listener) { *locate(l) = nil },
+		comparison: comparison[R]{
+			label: label, offset: reflect.ValueOf(locate(probe)).Pointer() - reflect.ValueOf(probe).Pointer(), differs: differs,
+			covers: func(actual, desired *R) bool { return t.covers(*locate(actual), *locate(desired)) },
+			copy:   func(to, from *R) { *locate(to) = *locate(from) },
+		},
 	}
 }
 
-// NumberField returns the accessors for an integer.
-func NumberField(locate func(*tree.Listener) **int) Field {
-	return pointerField(locate, strconv.Itoa, strconv.Atoi)
-}
-
-// BoolField returns the accessors for a bool.
-func BoolField(locate func(*tree.Listener) **bool) Field {
-	return pointerField(locate, strconv.FormatBool, strconv.ParseBool)
-}
-
-// TextField returns the accessors for a string.
-func TextField(locate func(*tree.Listener) **string) Field {
-	return pointerField(locate, func(text string) string { return text }, func(text string) (string, error) { return text, nil })
-}
-
-// listField returns the accessors for a list whose order matters.
-func listField(locate func(*tree.Listener) *[]string) Field {
-	return Field{
-		Get:   func(l *tree.Listener) (string, bool) { return strings.Join(*locate(l), ","), *locate(l) != nil },
-		Set:   func(l *tree.Listener, text string) { *locate(l) = SplitCommas(text) },
-		Clear: func(l *tree.Listener) { *locate(l) = nil },
+// resourceOf returns the settings of the listener, its pool or its monitor, or nil.
+func resourceOf[R Resource](l *tree.Listener) (r *R) {
+	switch to := any(&r).(type) {
+	case **tree.ListenerSettings:
+		*to = &l.Settings
+	case **tree.PoolSettings:
+		if l.Pool != nil {
+			*to = &l.Pool.Settings
+		}
+	case **tree.Monitor:
+		if l.Pool != nil {
+			*to = l.Pool.Monitor
+		}
 	}
+	return r
 }
 
-// SortedListField returns the accessors for a list whose order does not matter. set sorts the items and removes
-// duplicates.
-func SortedListField(locate func(*tree.Listener) *[]string) Field {
-	f := listField(locate)
-	f.Set = func(l *tree.Listener, text string) { *locate(l) = lists.Unique(SplitCommas(text)) }
-	return f
-}
-
-// StructField returns the accessors for one field of a struct that Octavia updates as a whole, such as session
-// persistence. locate returns the address of the pointer to the struct, or nil if the listener cannot have that struct.
-func StructField[S any](locate func(*tree.Listener) **S, get func(*S) string, set func(*S, string)) Field {
-	return Field{
-		Get: func(l *tree.Listener) (string, bool) {
-			if whole := locate(l); whole != nil && *whole != nil {
-				return get(*whole), true
+// pointerTo returns the type of a field that points to a single value or a struct. update changes a copy of the value, and
+// reports whether the text was valid.
+func pointerTo[T comparable](format func(T) string, update func(*T, string) bool) valueType[*T] {
+	var zero T
+	return valueType[*T]{
+		isNil:  func(value *T) bool { return value == nil },
+		format: func(value *T) string { return format(*value) },
+		parse: func(old *T, text string) *T {
+			if value := ptr.Deref(old, zero); update(&value, text) {
+				return &value
 			}
-			return "", false
+			return old
 		},
-		Set: func(l *tree.Listener, text string) {
-			var zero S
-			whole := ptr.Deref(*locate(l), zero)
-			set(&whole, text)
-			*locate(l) = &whole
+		equal:  ptr.Equal[T],
+		covers: func(actual, desired *T) bool { return *desired == zero || *desired == *actual },
+	}
+}
+
+func scalar[T comparable](format func(T) string, parse func(string) (T, error)) valueType[*T] {
+	return pointerTo(format, func(value *T, text string) bool {
+		parsed, err := parse(text)
+		*value = parsed
+		return err == nil
+	})
+}
+
+func textType() valueType[*string] {
+	return scalar(func(text string) string { return text }, func(text string) (string, error) { return text, nil })
+}
+
+func numberField[R Resource](label string, locate func(*R) **int) Field {
+	return newField(label, locate, scalar(strconv.Itoa, strconv.Atoi))
+}
+
+func boolField[R Resource](label string, locate func(*R) **bool) Field {
+	return newField(label, locate, scalar(strconv.FormatBool, strconv.ParseBool))
+}
+
+func textField[R Resource](label string, locate func(*R) **string) Field {
+	return newField(label, locate, textType())
+}
+
+// httpCheckField returns a field that only a monitor with HTTP requests has. It stays nil in other monitors.
+func httpCheckField(label string, locate func(*tree.Monitor) **string) Field {
+	t := textType()
+	t.parse = func(old *string, text string) *string {
+		if old == nil {
+			return nil
+		}
+		return &text
+	}
+	return newField(label, locate, t)
+}
+
+// listType returns the type of a list whose items are compared and written in the form that normalize gives them.
+func listType(normalize func([]string) []string) valueType[[]string] {
+	return valueType[[]string]{
+		isNil:  func(items []string) bool { return items == nil },
+		format: func(items []string) string { return strings.Join(items, ",") },
+		parse:  func(_ []string, text string) []string { return normalize(SplitCommas(text)) },
+		equal:  func(a, b []string) bool { return slices.Equal(normalize(a), normalize(b)) },
+		covers: func(actual, desired []string) bool {
+			return !slices.ContainsFunc(desired, func(item string) bool { return !slices.Contains(actual, item) })
 		},
 	}
 }
 
-// HeaderField returns the accessors for one entry of insert_headers. The value "" means that the header is not
-// inserted.
-func HeaderField(header string) Field {
-	return Field{
-		Get: func(l *tree.Listener) (string, bool) {
-			return l.Settings.InsertHeaders[header], l.Settings.InsertHeaders != nil
-		},
-		Set: func(l *tree.Listener, text string) {
-			all := map[string]string{}
-			maps.Copy(all, l.Settings.InsertHeaders)
+// listField returns a list whose order matters.
+func listField[R Resource](label string, locate func(*R) *[]string) Field {
+	return newField(label, locate, listType(func(items []string) []string { return items }))
+}
+
+// setField returns a list whose order and duplicates do not matter.
+func setField[R Resource](label string, locate func(*R) *[]string) Field {
+	return newField(label, locate, listType(lists.Unique))
+}
+
+// hstsField returns one part of the HSTS settings, which Octavia updates as a whole.
+func hstsField(format func(tree.HSTS) string, update func(*tree.HSTS, string)) Field {
+	return newField("HSTS", func(s *tree.ListenerSettings) **tree.HSTS { return &s.HSTS },
+		pointerTo(format, func(h *tree.HSTS, text string) bool { update(h, text); return true }))
+}
+
+// headerField returns one entry of the inserted headers, which Octavia updates as a whole. The value "" means that the
+// header is not inserted.
+func headerField(header string) Field {
+	type headers = map[string]string
+	return newField("inserted headers", func(s *tree.ListenerSettings) *headers { return &s.InsertHeaders }, valueType[headers]{
+		isNil:  func(all headers) bool { return all == nil },
+		format: func(all headers) string { return all[header] },
+		parse: func(old headers, text string) headers {
+			all := headers{}
+			maps.Copy(all, old)
 			all[header] = text
 			maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
-			l.Settings.InsertHeaders = all
+			return all
 		},
-	}
+		equal: maps.Equal[headers, headers],
+		covers: func(actual, desired headers) bool {
+			for name, value := range desired {
+				if actual[name] != value {
+					return false
+				}
+			}
+			return true
+		},
+	})
 }
 
-// PoolSettingLocator adapts locate, which finds a setting in a pool, to take a listener. The returned function yields
-// nil if the listener has no pool.
-func PoolSettingLocator[T any](locate func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
-	return func(l *tree.Listener) **T {
-		if l.Pool == nil {
-			return nil
-		}
-		return locate(&l.Pool.Settings)
-	}
-}
-
-// MonitorSettingLocator adapts locate, which finds a setting in a health monitor, to take a listener. The returned
-// function yields nil if the listener has no monitor.
-func MonitorSettingLocator[T any](locate func(*tree.Monitor) **T) func(*tree.Listener) **T {
-	return func(l *tree.Listener) **T {
-		if l.Pool == nil || l.Pool.Monitor == nil {
-			return nil
-		}
-		return locate(l.Pool.Monitor)
-	}
-}
-
-// AtoiOrZero parses an integer, and returns 0 if text is not one.
+// AtoiOrZero returns the number in text, or 0 if there is none.
 func AtoiOrZero(text string) int {
 	number, _ := strconv.Atoi(text)
 	return number
 }
-
-// PortSetting describes one setting of a port's listener, pool or monitor, so that generic code can copy its value from
-// an existing resource to the desired state.
-type PortSetting struct {
-	// Name identifies the setting. If the setting has an annotation, it is the annotation's name.
-	Name string
-	Field
-	// OnlyTLS is true if the setting applies only to listeners that terminate TLS.
-	OnlyTLS bool
-	// RequiredFeature is the Octavia feature that the setting needs.
-	RequiredFeature tree.Feature
-	// SecurityCritical is true if a Service that requests the setting is rejected when the cloud lacks RequiredFeature.
-	// If it is false, the setting is omitted with a warning.
-	SecurityCritical bool
-}
-
-// OctaviasDefault is the Annotation.Default of settings that the controller leaves to Octavia if the annotation is
-// absent.
-const OctaviasDefault = "Octavia's"
-
-// declareListenerField declares an annotation that maps directly to one listener field, and adds row to
-// ListenerFieldSettings. a.Default must be a literal value or OctaviasDefault.
-func (g *Group) declareListenerField(row PortSetting, a Annotation) string {
-	row.Name = a.Name
-	ListenerFieldSettings = append(ListenerFieldSettings, row)
-	return g.declare(a)
-}
-
-// AppliesTo reports whether the desired listener l can have the setting. A TLS setting requires a listener that
-// terminates TLS, and support in Octavia. Any other setting applies if row.get reports that the controller manages it
-// for l.
-func (row *PortSetting) AppliesTo(l *tree.Listener, caps tree.Capabilities) bool {
-	if row.OnlyTLS {
-		return IsTerminatedHTTPS(l) && caps.Has(row.RequiredFeature)
-	}
-	_, managed := row.Get(l)
-	return managed
-}
-
-// IsTerminatedHTTPS reports whether l, which may be nil, terminates TLS.
-func IsTerminatedHTTPS(l *tree.Listener) bool { return l != nil && l.Protocol == tree.TerminatedHTTPS }

@@ -12,6 +12,7 @@ import (
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
@@ -113,7 +114,7 @@ func interpretUnknownAnnotation(key, value string) unknownAnnotation {
 	switch {
 	case known == setting.Prefix+setting.PromRanges: // prometheus-port is rejected without it
 		a.meant, a.intended = "", known
-	case known == setting.Prefix+setting.VipGroups && !config.IsOff(value):
+	case known == setting.Prefix+setting.VIPGroups && !config.IsOff(value):
 		a.meant, a.intended = config.SourceRanges, known
 	case a.keepsFloatingIP:
 		a.intended = setting.Prefix + setting.KeepFloatingIP
@@ -124,17 +125,15 @@ func interpretUnknownAnnotation(key, value string) unknownAnnotation {
 	case a.meant == config.TLS:
 		a.intended = known
 	case a.meant == "" && known == "" && strings.HasPrefix(key, setting.Prefix) && namesSecurityGroups(words, value):
-		a.meant, a.advice = config.SourceRanges, "remove it, and limit the clients with "+source.Field+" or "+setting.Prefix+setting.VipGroups
+		a.meant, a.advice = config.SourceRanges, "remove it, and limit the clients with "+source.Field+" or "+setting.Prefix+setting.VIPGroups
 		return a
 	}
 	a.advice = "use " + a.intended + " instead, or remove it"
 	if a.intended == "" || a.meant == config.Internal && !config.IsInternalSwitch(name, value) {
-		a.advice = adviceNoReplacement
+		a.advice = annotation.AdviceNoReplacement
 	}
 	return a
 }
-
-const adviceNoReplacement = "remove it, or see the annotation reference"
 
 // namesSecurityGroups reports whether an annotation may select security groups. manage-security-groups selects none.
 func namesSecurityGroups(words config.NameWords, value string) bool {

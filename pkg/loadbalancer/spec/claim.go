@@ -81,7 +81,7 @@ func ClaimOf(in Input) Claim {
 		c.Recorded = recorded == c.Shown || slices.Contains(published, recorded)
 	}
 	for i := range intent.ports {
-		c.Keys = append(c.Keys, intent.ports[i].key)
+		c.Keys = append(c.Keys, intent.ports[i].Key)
 	}
 	return c
 }

@@ -9,14 +9,15 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
 // describeClientLimit returns the value of tree.Desired.ClientLimit. admitPorts must have run.
 func (r *resolver) describeClientLimit() string {
 	var places []string
-	limited := lists.Filter(lists.Pointers(r.ports), func(p *portIntent) bool {
-		_, manual := r.manualSettings.ValueForPort(p.key, sourceRangesSetting)
+	limited := lists.Filter(lists.Pointers(r.ports), func(p *port.Port) bool {
+		_, manual := r.manualSettings.ValueForPort(p.Key, stored.SourceRanges)
 		return r.ipv4Restriction.appliesTo(p) && !manual
 	})
 	switch {
@@ -27,7 +28,7 @@ func (r *resolver) describeClientLimit() string {
 		places = append(places, "the public addresses of its nodes")
 	}
 	if len(places) > 0 && len(limited) < len(r.ports) {
-		ports := lists.Map(limited, func(p *portIntent) string { return p.key.String() })
+		ports := lists.Map(limited, func(p *port.Port) string { return p.Key.String() })
 		places[0] += " (ports " + strings.Join(lists.Abridged(ports, 5), ", ") + ")"
 	}
 	if !r.hasSourceRanges && r.restrictsIPv6() {

@@ -15,6 +15,7 @@ import (
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
@@ -32,16 +33,16 @@ type floatingIntent struct {
 // readFloatingIntent reads the network and subnets of the floating IP. The order of precedence is the load balancer
 // class, the annotations, and then cloud.conf. The subnet's ID, name pattern and tags are not mixed: all three come
 // from the first source that sets any of them.
-func (s annotationScope) readFloatingIntent(conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
-	result := floatingIntent{network: s.uuid(setting.FloatNetworkID, conf.FloatingNetworkID)}
+func readFloatingIntent(s annotation.Scope, conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
+	result := floatingIntent{network: s.UUID(setting.FloatNetworkID, conf.FloatingNetworkID)}
 	if class.FloatingNetworkID != "" {
 		result.network = setting.Value[string]{Value: class.FloatingNetworkID}
 	}
 	result.subnets = cmp.Or(
 		subnetSelector{class.FloatingSubnetID, class.FloatingSubnet, class.FloatingSubnetTags},
-		subnetSelector{s.uuid(setting.FloatSubnetID, "").Value, s.subnetNamePattern(setting.FloatSubnet).Value, s.text(setting.FloatSubnetTags, "").Value},
+		subnetSelector{s.UUID(setting.FloatSubnetID, "").Value, s.Pattern(setting.FloatSubnet).Value, s.Text(setting.FloatSubnetTags, "").Value},
 		subnetSelector{conf.FloatingSubnetID, conf.FloatingSubnet, conf.FloatingSubnetTags})
-	if text := s.text(setting.PortDescription, ""); text.Key != "" || s.wasAppliedAndNotInvalid(setting.PortDescription) {
+	if text := s.Text(setting.PortDescription, ""); text.Key != "" || s.WasApplied(setting.PortDescription) {
 		result.portDescription = &text.Value
 	}
 	return result

@@ -14,6 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
@@ -85,7 +86,7 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	switch {
 	case r.managedGroupEnforcesRanges():
-		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return source.HasIPv6Internet(r.currentClients(p)) })
+		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *port.Port) bool { return source.HasIPv6Internet(r.currentClients(p)) })
 	case r.caps.Provider == tree.OVN:
 		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, r.ports, isNarrowerThanIPv6Internet).certain
 	default:
@@ -188,7 +189,7 @@ func (r *resolver) findGlobalIPv6Leak() accessLeak {
 // findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port admit clients that should
 // be blocked. It returns the cause, or the zero value if there is none. isAllowed reports whether a rule's source range
 // is acceptable.
-func (r *resolver) findLeakInVIPSecurityGroups(family v1.IPFamily, ports []portIntent, isAllowed func(netip.Prefix) bool) (found accessLeak) {
+func (r *resolver) findLeakInVIPSecurityGroups(family v1.IPFamily, ports []port.Port, isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
 		return accessLeak{cause: causeNoSecurityGroups}
 	}
@@ -198,7 +199,7 @@ func (r *resolver) findLeakInVIPSecurityGroups(family v1.IPFamily, ports []portI
 	}
 	filter := r.facts.Filters.OfGroups(ids...)
 	for _, p := range lists.Pointers(ports) {
-		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, access.AnyAddress[family])
+		flow := neutron.FlowTo(string(p.Key.Transport), p.Key.Port, access.AnyAddress[family])
 		found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 	}
 	return found

@@ -11,6 +11,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -102,7 +103,7 @@ func (builder *listenerBuilder) currentMembers(key tree.Key) []tree.Member {
 
 // recordOmittedPods notes the pods that must not wait to become members. permanent is false if the next plan adds them.
 func (builder *listenerBuilder) recordOmittedPods(key tree.Key, omitted []tree.Member, permanent bool) {
-	ofPods := slices.ContainsFunc(builder.ports, func(p portIntent) bool { return p.key == key && p.usesPodMembers })
+	ofPods := slices.ContainsFunc(builder.ports, func(p port.Port) bool { return p.Key == key && p.UsesPodMembers })
 	if selection := &builder.desired.Selection; ofPods && permanent {
 		selection.OmittedPods = selection.OmittedPods.Union(sets.New(lists.Map(omitted, func(m tree.Member) string { return m.Name })...))
 	}

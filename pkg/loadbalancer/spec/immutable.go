@@ -68,7 +68,7 @@ const adviceNewAddress = "an attached floating IP is not replaced; make the Serv
 func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
 	sameProvider := p.name == setting.Provider && p.requested.Key == "" && tree.IsAmphora(p.requested.Value) && tree.IsAmphora(p.actual)
 	unknownProvider := p.name == setting.Provider && p.actual == ""
-	if p.requested.Value == p.actual || sameProvider || unknownProvider || r.annotations.invalid.has(p.name) {
+	if p.requested.Value == p.actual || sameProvider || unknownProvider || r.annotations.Invalid.Has(p.name) {
 		return
 	}
 	unsupported := p.name == setting.FlavorID && !r.caps.Has(tree.Flavors) || p.name == setting.Zone && !r.caps.Has(tree.AvailabilityZones)
@@ -126,7 +126,7 @@ func (r *resolver) adviceForImmutableSetting(name string) string {
 // AddressNotices returns warnings for floating IP settings that have no effect because the existing floating IP is
 // kept. It also warns if the Service is still public because the annotation that should make it internal is invalid.
 func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []neutron.Subnet) []problem.Notice {
-	if public := intent.buildStillPublicWarning(actual); public != nil || len(intent.annotations.invalid.problemsFor(addressSettings)) > 0 {
+	if public := intent.buildStillPublicWarning(actual); public != nil || len(intent.annotations.Invalid.ProblemsFor(addressSettings)) > 0 {
 		return public
 	}
 	floating := desired.FloatingIP
@@ -142,7 +142,7 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 		return s == nil || s.Contains(ip.Address)
 	}
 	annotated := slices.ContainsFunc([]string{setting.FloatNetworkID, setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}, func(name string) bool {
-		return intent.annotations.lookUpRawAnnotation(name).Value != ""
+		return intent.annotations.Text(name, "").Value != ""
 	})
 	newNotice := func(format string, args ...any) []problem.Notice {
 		return []problem.Notice{{Reason: problem.SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !annotated}}

@@ -18,8 +18,13 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/adoption"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
+	"underlay/pkg/loadbalancer/spec/internal/existing"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/restriction"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -85,7 +90,7 @@ type Intent struct {
 	// publishedIngress is the first load balancer ingress in the Service's status, if there is one.
 	publishedIngress v1.LoadBalancerIngress
 	// annotations looks up the Service-wide annotations.
-	annotations annotationScope
+	annotations annotation.Scope
 	// class is the Service's load balancer class from cloud.conf. It is never nil.
 	class *config.LoadBalancerClass
 
@@ -94,8 +99,10 @@ type Intent struct {
 	vip        vipIntent
 	floating   floatingIntent
 	ranges     source.Ranges
-	ports      []portIntent
+	ports      []port.Port
 	prometheus prometheusIntent
+	// pods holds the pods of each port whose members are pods, by the port's name.
+	pods map[string][]pod
 	// poolKeys maps the generated pool name of each Service port to that port.
 	poolKeys map[string]tree.Key
 	// memberLimit is the number of usable nodes at which the pools are full, or noMemberLimit.
@@ -114,8 +121,6 @@ type Intent struct {
 	anyNodePublic bool
 	// unroutedPods lists the pods whose address is not routed to their node, whether or not they become members.
 	unroutedPods []unroutedPod
-	// affinitySeconds is the session affinity timeout, or 0 without session affinity.
-	affinitySeconds int
 	// lastApplied and applied are the load-balancer-settings annotation before and after this reconcile.
 	lastApplied, applied stored.Settings
 	// manualSettings are values that an operator set directly in Octavia, and that the controller must preserve.
@@ -129,7 +134,7 @@ type Intent struct {
 	whitespaceIgnoredKeys []string
 	// exemptions are values that would be rejected for a new Service, but that this Service is allowed to keep because
 	// it already uses them.
-	exemptions exemptions
+	exemptions restriction.Exemptions
 	// oversized is true if the Service exceeds a size limit. See checkSize.
 	oversized bool
 
@@ -158,18 +163,19 @@ type creationIntent struct {
 // in the error. After an error, the caller must do no more than restrict access and update members (see
 // plan.Essentials).
 func Read(in Input) (Intent, error) {
-	invalid, exempt := invalidAnnotations{}, in.exemptions()
+	invalid, exempt := annotation.Invalid{}, restriction.FindExemptions(in.Service, existing.Owner{Cluster: in.Cluster, Service: ServiceOf(in.Service)}, in.actual)
 	whitespaceIgnoredKeys := lists.Filter(whitespaceSensitiveKeys, func(key string) bool { return isIgnoredForWhitespace(in, key) })
 	for { // parse again after removing invalid values, because other settings may depend on them
-		r := &reader{rawValues: in.Service.Annotations, lastApplied: in.lastApplied(), invalid: invalid, hasIngress: len(in.Service.Status.LoadBalancer.Ingress) > 0}
-		r.exemptions = exempt
+		r := &reader{exemptions: exempt, Reader: &annotation.Reader{
+			Values: in.Service.Annotations, Invalid: invalid, LastApplied: in.lastApplied(), HasIngress: len(in.Service.Status.LoadBalancer.Ingress) > 0,
+		}}
 		intent := r.parseIntent(in)
-		deferrable := lists.Filter(r.Problems, func(p problem.Problem) bool { return !invalid.has(p.Key) && r.canSkipInvalidValue(in, p.Key) })
+		deferrable := lists.Filter(r.Problems, func(p problem.Problem) bool { return !invalid.Has(p.Key) && r.canSkipInvalidValue(in, p.Key) })
 		if len(deferrable) == 0 {
 			intent.whitespaceIgnoredKeys = whitespaceIgnoredKeys
-			intent.loadManualSettings()
+			intent.manualSettings = adoption.Load(intent.adoptionRequest())
 			intent.keepValuesOfInvalidAnnotations(invalid)
-			if !r.hasIngress && len(r.Problems) > 0 { // a rejected new Service gets no warnings, so report everything in the error
+			if !r.HasIngress && len(r.Problems) > 0 { // a rejected new Service gets no warnings, so report everything in the error
 				r.Problems = slices.AppendSeq(r.Problems, maps.Values(invalid))
 			}
 			return intent, r.Join()
@@ -177,7 +183,7 @@ func Read(in Input) (Intent, error) {
 		for _, p := range deferrable {
 			invalid[p.Key] = cmp.Or(invalid[p.Key], p)
 		}
-		in.Service = invalid.serviceWithoutInvalidValues(in.Service)
+		in.Service = serviceWithoutInvalidValues(in.Service, invalid)
 	}
 }
 
@@ -185,13 +191,13 @@ func Read(in Input) (Intent, error) {
 func (r *reader) parseIntent(in Input) Intent {
 	r.sanitizeAnnotations(in)
 	r.checkSize(&in)
-	s, unknown := r.serviceScope(), findUnknownAnnotations(in.Service)
+	s, unknown := r.Scope(), findUnknownAnnotations(in.Service)
 	intent := Intent{
-		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
-		keepFloatingIP: s.boolean(setting.KeepFloatingIP, in.Config.KeepFloatingIP).Value || mayAskToKeepFloatingIP(in.Service, unknown),
+		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.LastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
+		keepFloatingIP: s.Bool(setting.KeepFloatingIP, in.Config.KeepFloatingIP).Value || mayAskToKeepFloatingIP(in.Service, unknown),
 		pinnedAddress:  PinnedAddress(in.Service),
-		hasIngress:     r.hasIngress, annotations: s,
-		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(setting.PublishedHostname).Value, ipMode: s.enum(setting.IpMode, "").Value,
+		hasIngress:     r.HasIngress, annotations: s,
+		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.Hostname(setting.PublishedHostname).Value, ipMode: s.Enum(setting.IPMode, "").Value,
 	}
 	if intent.hasIngress {
 		intent.publishedIngress = in.Service.Status.LoadBalancer.Ingress[0]
@@ -200,33 +206,36 @@ func (r *reader) parseIntent(in Input) Intent {
 	intent.mayBeMeantInternal = in.mayBeMeantInternal(unknown)
 	intent.staysInternal = intent.mayBeMeantInternal && in.wasInternal()
 	intent.internal = in.requestsInternal() || intent.staysInternal
-	if internal := s.boolean(setting.InternalLB, in.Config.InternalLB); in.Config.InternalLB && !internal.Value {
+	if internal := s.Bool(setting.InternalLB, in.Config.InternalLB); in.Config.InternalLB && !internal.Value {
 		intent.report.Advise(problem.SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.Key)
 	}
-	s.uuid(setting.BalancerID, "")
+	s.UUID(setting.BalancerID, "")
 	class := r.readClass(in)
 	intent.class = class
-	intent.creation = s.readCreationIntent(in.Config, class, intent.hasIngress)
-	intent.addedTags = s.readAddedTags()
-	intent.vip = s.readVIPIntent(in.Config, class, !intent.internal)
-	intent.floating = s.readFloatingIntent(in.Config, class)
+	intent.creation = readCreationIntent(s, in.Config, class, intent.hasIngress)
+	intent.addedTags = readAddedTags(s)
+	intent.vip = readVIPIntent(s, in.Config, class, !intent.internal)
+	intent.floating = readFloatingIntent(s, in.Config, class)
 	r.readRequestedAddresses(in.Service, &intent)
-	intent.ranges = s.readSourceRanges(in.Service)
+	intent.ranges = readSourceRanges(s, in.Service)
 	intent.hasSourceRanges = len(intent.ranges.Value) > 0
 	intent.ipv6InternetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.Value, ips.IPv6Internet), netip.Prefix.String), ",")
 	intent.prefersDualStack = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
 	intent.unroutedPods = findUnroutedPods(in)
 	in.Endpoints = intent.allowedEndpoints(in)
-	intent.readPorts(r, in, class)
-	intent.prometheus = s.readPrometheusIntent(in.Service)
+	intent.ports = port.Read(r.Reader, port.Input{Service: in.Service, Config: &in.Config, Class: class, BalancerName: in.Cluster.BalancerName(intent.service)})
+	intent.pods, intent.poolKeys = podsOfPorts(intent.ports, in.Endpoints), make(map[string]tree.Key, len(intent.ports))
+	for _, p := range lists.Pointers(intent.ports) {
+		intent.poolKeys[p.PoolName] = p.Key
+	}
+	intent.prometheus = readPrometheusIntent(s, in.Service)
 	intent.readNodes(s, in)
 	r.checkNodeMemberCount(&intent)
 	intent.exemptions, intent.oversized = r.exemptions, r.oversized
-	intent.affinitySeconds = affinitySeconds(in.Service)
-	r.checkPortAnnotations(in.Service, &intent)
+	intent.report.Add(problem.Report{Notices: port.CheckKeys(r.Reader, in.Service)})
 	r.checkUnknownAnnotations(in.Service, &intent, unknown)
 	r.checkIgnoredConfigKeys(in, &intent)
-	intent.applied = intent.settingsToRecord(r.rawValues)
+	intent.applied = intent.settingsToRecord(r.Values)
 	intent.warnAboutLeftoverSecurityGroup()
 	return intent
 }
@@ -266,7 +275,7 @@ func publishedAddresses(service *v1.Service) map[v1.IPFamily]string {
 
 // readClass returns the load balancer class that the Service specifies, or an empty class. It never returns nil.
 func (r *reader) readClass(in Input) *config.LoadBalancerClass {
-	name := r.serviceScope().text(setting.Class, "")
+	name := r.Scope().Text(setting.Class, "")
 	if name.Value == "" {
 		return &config.LoadBalancerClass{}
 	}
@@ -281,28 +290,28 @@ func (r *reader) readClass(in Input) *config.LoadBalancerClass {
 	return &config.LoadBalancerClass{}
 }
 
-func (s annotationScope) readCreationIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, hasIngress bool) creationIntent {
+func readCreationIntent(s annotation.Scope, conf config.LoadBalancer, class *config.LoadBalancerClass, hasIngress bool) creationIntent {
 	result := creationIntent{
-		provider:  s.text(setting.Provider, ""),
-		flavor:    s.uuid(setting.FlavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
-		zone:      s.text(setting.Zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
+		provider:  s.Text(setting.Provider, ""),
+		flavor:    s.UUID(setting.FlavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
+		zone:      s.Text(setting.Zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
 		tags:      setting.SplitCommas(cmp.Or(class.Tags, conf.Tags)),
-		vipGroups: s.uuids(setting.VipGroups),
+		vipGroups: s.UUIDs(setting.VIPGroups),
 	}
 	result.provider.Value = cmp.Or(result.provider.Value, class.LBProvider, conf.LBProvider)
-	if f := s.text(setting.FlavorID, ""); f.Key != "" && f.Value == "" {
+	if f := s.Text(setting.FlavorID, ""); f.Key != "" && f.Value == "" {
 		result.flavor.Value = "" // an empty annotation overrides the flavor in cloud.conf
 	}
-	if result.vipGroups.Key == "" && s.wasAppliedAndNotInvalid(setting.VipGroups) {
-		result.vipGroups = setting.Value[[]string]{Value: []string{}, Key: setting.Prefix + setting.VipGroups}
+	if result.vipGroups.Key == "" && s.WasApplied(setting.VIPGroups) {
+		result.vipGroups = setting.Value[[]string]{Value: []string{}, Key: setting.Prefix + setting.VIPGroups}
 	}
-	if annotated := s.list(setting.Tags); annotated.Key != "" {
+	if annotated := s.List(setting.Tags); annotated.Key != "" {
 		result.tags = annotated.Value
 		result.reservedTags = lists.Filter(annotated.Value, func(tag string) bool { return strings.HasPrefix(tag, reservedTagPrefix) })
 	}
 	for _, tag := range result.tags {
 		if isOwnershipTag(tag) || !hasIngress && slices.Contains(result.reservedTags, tag) {
-			s.rejectConflictingValue(setting.Prefix+setting.Tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
+			s.RejectConflictingValue(setting.Prefix+setting.Tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
 		}
 		if len(tag) > owner.MaxName {
 			s.Reject(setting.Prefix+setting.Tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))

@@ -11,10 +11,10 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
@@ -33,10 +33,10 @@ type ipv4Restriction struct {
 	open map[tree.Key]bool
 }
 
-func (i ipv4Restriction) appliesTo(p *portIntent) bool { return len(i.clients) > 0 && !i.open[p.key] }
+func (i ipv4Restriction) appliesTo(p *port.Port) bool { return len(i.clients) > 0 && !i.open[p.Key] }
 
 // applyTo returns the ranges of a port, given those of the Service.
-func (i ipv4Restriction) applyTo(p *portIntent, ranges source.Ranges) source.Ranges {
+func (i ipv4Restriction) applyTo(p *port.Port, ranges source.Ranges) source.Ranges {
 	if i.appliesTo(p) {
 		ranges.Value = slices.Concat(i.clients, ranges.ForFamilies(v1.IPv6Protocol))
 	}
@@ -44,7 +44,7 @@ func (i ipv4Restriction) applyTo(p *portIntent, ranges source.Ranges) source.Ran
 }
 
 // listenerRanges returns the clients that the port's listener allows.
-func (r *resolver) listenerRanges(p *portIntent) source.Ranges {
+func (r *resolver) listenerRanges(p *port.Port) source.Ranges {
 	if !r.listenersCanRestrictClients() {
 		return r.ranges
 	}
@@ -69,7 +69,7 @@ func (r *resolver) requestsInternalIPv4() bool {
 // isInternalOnlyByConfig reports whether internal-lb in cloud.conf makes the Service internal, and its annotations neither
 // repeat that nor move it from the default subnet.
 func (r *resolver) isInternalOnlyByConfig() bool {
-	if !r.config.InternalLB || r.annotations.boolean(setting.InternalLB, false).Value {
+	if !r.config.InternalLB || r.annotations.Bool(setting.InternalLB, false).Value {
 		return false
 	}
 	subnet := r.facts.Subnet(r.ipv4VIPSubnet())
@@ -85,7 +85,7 @@ func (r *resolver) hadIPv4Restriction() bool {
 	case r.lastApplied.OpenIPv4Ports.HasValue():
 		return source.RestrictsIPv4(&r.lastApplied)
 	default:
-		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *portIntent) bool { return source.ListsPrivateIPv4Ranges(r.currentClients(p)) })
+		return slices.ContainsFunc(lists.Pointers(r.ports), func(p *port.Port) bool { return source.ListsPrivateIPv4Ranges(r.currentClients(p)) })
 	}
 }
 
@@ -129,13 +129,13 @@ func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
 		clients := r.currentClients(p)
 		switch isOpen := clients.HasAll(v1.IPv4Protocol); {
 		case wasExempt:
-			open[p.key] = isOpen || len(clients) == 0 && r.serves(p)
+			open[p.Key] = isOpen || len(clients) == 0 && r.serves(p)
 		case last.OpenIPv4Ports.HasValue() && (r.hasIngress || isOpen):
-			open[p.key] = slices.Contains(recorded, p.key.String())
+			open[p.Key] = slices.Contains(recorded, p.Key.String())
 		case lost && !r.managedGroupEnforcesRanges():
-			open[p.key] = r.hasPublishedPublicVIP() && !last.LimitedBy.Is(stored.ByListeners)
+			open[p.Key] = r.hasPublishedPublicVIP() && !last.LimitedBy.Is(stored.ByListeners)
 		default:
-			open[p.key] = isOpen
+			open[p.Key] = isOpen
 		}
 	}
 	return open
@@ -151,7 +151,7 @@ func (r *resolver) wasExemptFromIPv4Restriction() bool {
 // wasExternal reports whether the Service has become internal since the last reconcile.
 func (r *resolver) wasExternal() bool {
 	request := r.lastApplied.FloatingIPRequest
-	return r.exemptions.hasFloatingIP || r.lastApplied.LimitedBy.Is(stored.ByNodes) || request.HasValue() && !request.Is(stored.NoFloatingIP)
+	return r.exemptions.HasFloatingIP || r.lastApplied.LimitedBy.Is(stored.ByNodes) || request.HasValue() && !request.Is(stored.NoFloatingIP)
 }
 
 // hasPublishedPublicVIP reports whether the address in the Service's status can be the VIP of its new load balancer.
@@ -166,7 +166,7 @@ func (r *resolver) recordOpenIPv4Ports(applied *stored.Settings) {
 	switch {
 	case r.needsIPv4Restriction():
 		open := r.findOpenIPv4Ports()
-		ports := lists.Map(lists.Filter(r.ports, func(p portIntent) bool { return open[p.key] }), func(p portIntent) string { return p.key.String() })
+		ports := lists.Map(lists.Filter(r.ports, func(p port.Port) bool { return open[p.Key] }), func(p port.Port) string { return p.Key.String() })
 		applied.OpenIPv4Ports.Set(cmp.Or(stored.ListOf(ports), stored.NoPort))
 		if r.isInternalOnlyByConfig() {
 			applied.InternalBy.Set(stored.ByConfig)
@@ -209,7 +209,7 @@ func (r *resolver) checkPublicIPv4VIP() {
 		return
 	}
 	leak := r.findInternalIPv4Leak(r.ports)
-	if leak.cause == "" && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
+	if leak.cause == "" && !slices.ContainsFunc(r.ports, func(p port.Port) bool { return r.ipv4Restriction.open[p.Key] }) {
 		return
 	}
 	advice := "set " + source.Field + ", or recreate the Service with the " + setting.SubnetID + " of a private network"
@@ -228,14 +228,14 @@ func (r *resolver) checkPublicIPv4VIP() {
 	r.addMissingProtection(missingProtection{
 		problem: problem.Problem{Key: setting.InternalLB, Message: "cannot be enforced on external network " + network + ": " + leak.cause, Advice: "block this access, or choose a private network with " + setting.SubnetID},
 		warning: warning, unenforced: true, widens: forAllPorts(r.losesListenerRestriction()),
-		affects: func(p *portIntent) bool {
-			return r.ipv4Restriction.open[p.key] || r.findInternalIPv4Leak([]portIntent{*p}).certain
+		affects: func(p *port.Port) bool {
+			return r.ipv4Restriction.open[p.Key] || r.findInternalIPv4Leak([]port.Port{*p}).certain
 		},
 	})
 }
 
 // findInternalIPv4Leak returns how the internet can reach the ports at a public VIP despite the restriction.
-func (r *resolver) findInternalIPv4Leak(ports []portIntent) accessLeak {
+func (r *resolver) findInternalIPv4Leak(ports []port.Port) accessLeak {
 	switch {
 	case r.caps.Provider == tree.OVN && r.facts.Filters == nil && !r.facts.NoSecurityGroups && !r.managedGroupEnforcesRanges():
 		return accessLeak{cause: causeGroupsUnreadable}
@@ -268,17 +268,7 @@ func (r *resolver) warnAboutPublicNodePorts() {
 	address := cmp.Or(lists.Map(r.nodes, func(n node) string { return publicIPv4Address(n.object) })...)
 	if leak := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, r.ports, isNarrowerThanIPv4Internet); leak.certain {
 		r.report.Advise(problem.NodePortsExposed, message, address, leak.cause+"; allow only private ranges there, or remove the nodes' public addresses")
-	} else if r.managedGroupEnforcesRanges() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
+	} else if r.managedGroupEnforcesRanges() && slices.ContainsFunc(r.ports, func(p port.Port) bool { return r.ipv4Restriction.open[p.Key] }) {
 		r.report.Advise(problem.NodePortsExposed, message, address, "its managed security group allows them; list the clients in "+source.Field)
 	}
-}
-
-// controllerRestrictedIPv4 reports whether the controller, rather than an operator, set the listener's allowed CIDRs to
-// block the IPv4 internet.
-func (m manualRanges) controllerRestrictedIPv4(l *tree.Listener) bool {
-	open, port := m.builder.lastApplied.OpenIPv4Ports, l.Key().String()
-	if !source.RestrictsIPv4(&m.builder.lastApplied) || slices.Contains(open.Value().Items(), port) || m.allowed[port] != "" {
-		return false
-	}
-	return source.ListsPrivateIPv4Ranges(access.Listed(l.Settings.AllowedCIDRs))
 }

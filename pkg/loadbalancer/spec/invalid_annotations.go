@@ -15,6 +15,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -28,7 +29,7 @@ const addressField = "spec.loadBalancerIP"
 var (
 	// exposureSettings control who can connect and whether traffic is encrypted. An invalid value makes the whole
 	// Service invalid.
-	exposureSettings = []string{setting.InternalLB, setting.SourceRanges, setting.VipGroups, setting.Class, setting.BalancerID, setting.Protocol, setting.TlsContainer, setting.SniContainers, setting.TlsSecrets}
+	exposureSettings = []string{setting.InternalLB, setting.SourceRanges, setting.VIPGroups, setting.Class, setting.BalancerID, setting.Protocol, setting.TLSContainer, setting.SNIContainers, setting.TLSSecrets}
 	// addressSettings select the address. An invalid value blocks the creation of a floating IP or load balancer.
 	addressSettings = []string{addressField, setting.BalancerIP, setting.FloatNetworkID, setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
 	// placementSettings select where the load balancer and its members are. An invalid value blocks the creation of a
@@ -36,61 +37,29 @@ var (
 	// wrong nodes.
 	placementSettings = []string{setting.SubnetID, setting.NetworkID, setting.AdditionalSubnetID, setting.PortID, setting.MemberSubnetID, setting.Provider, setting.FlavorID, setting.Zone, setting.NodeSelector}
 	// tlsSecuritySettings control the strength of encryption. An invalid value blocks a port that starts or stops
-	// using TLS; see checkInvalidTLSAnnotations.
-	tlsSecuritySettings = []string{setting.TlsVersions, setting.TlsCiphers, setting.TlsToMembers}
+	// using TLS; see kept.Merger.Merge.
+	tlsSecuritySettings = setting.Names(func(row *setting.Row) bool { return row.Importance == setting.Protective })
 )
-
-// invalidAnnotations maps the keys of invalid annotations to their problems. These settings keep their current values
-// while the rest of the Service is applied.
-type invalidAnnotations map[string]problem.Problem
 
 // HeldBack returns an error that joins a Problem for each setting that is left unchanged because its value is invalid.
 // It returns nil if there is none.
 func (intent Intent) HeldBack() error {
-	all := problem.Problems(slices.Collect(maps.Values(intent.annotations.invalid)))
+	all := problem.Problems(slices.Collect(maps.Values(intent.annotations.Invalid)))
 	return all.Join()
-}
-
-// has reports whether an annotation is invalid. name is either a full key, or the name of a Service-wide annotation
-// without Prefix.
-func (d invalidAnnotations) has(name string) bool {
-	return d[setting.Prefix+name].Key != "" || d[name].Key != ""
-}
-
-func (d invalidAnnotations) problemsFor(names []string) []problem.Problem {
-	return lists.Map(lists.Filter(names, d.has), func(name string) problem.Problem { return cmp.Or(d[setting.Prefix+name], d[name]) })
 }
 
 // serviceWithoutInvalidValues returns a copy of the Service without the invalid values. If the load-balancer-ip
 // annotation is invalid, it also clears spec.loadBalancerIP, which must not take effect in the annotation's place.
-func (d invalidAnnotations) serviceWithoutInvalidValues(original *v1.Service) *v1.Service {
+func serviceWithoutInvalidValues(original *v1.Service, invalid annotation.Invalid) *v1.Service {
 	service := original.DeepCopy()
-	maps.DeleteFunc(service.Annotations, func(key, _ string) bool { return d.has(key) })
-	if d.has(addressField) || d.has(setting.BalancerIP) {
+	maps.DeleteFunc(service.Annotations, func(key, _ string) bool { return invalid.Has(key) })
+	if invalid.Has(addressField) || invalid.Has(setting.BalancerIP) {
 		service.Spec.LoadBalancerIP = ""
 	}
-	if d.has(setting.NodeSelector) {
+	if invalid.Has(setting.NodeSelector) {
 		service.Annotations[setting.Prefix+setting.NodeSelector] = "" // selects all nodes; skipNewNodesIfSelectorInvalid filters them
 	}
 	return service
-}
-
-// keyOfInvalidAnnotation returns the key of the setting's annotation if its value is invalid, and "" otherwise. If the
-// port has a valid per-port annotation, the result is "" even if the Service-wide annotation is invalid.
-func (s annotationScope) keyOfInvalidAnnotation(name string) string {
-	if len(s.invalid) == 0 {
-		return ""
-	}
-	for _, portRef := range s.portRefs {
-		key := setting.PortPrefix + portRef + "." + name
-		if s.invalid.has(key) {
-			return key
-		}
-		if s.isSet(setting.ByName[name], key) {
-			return ""
-		}
-	}
-	return s.invalid[setting.Prefix+name].Key
 }
 
 // canSkipInvalidValue reports whether the rest of the Service can be applied although the value at key is invalid. key
@@ -99,55 +68,55 @@ func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 	_, annotated := in.Service.Annotations[key]
 	name := cmp.Or(setting.NameOf(key), key)
 	switch {
-	case !annotated && key != addressField, slices.Contains(r.blockingKeys, key):
+	case !annotated && key != addressField, r.Blocks(key):
 		return false
 	case name == setting.InternalLB:
 		return in.Config.InternalLB // internal-lb in cloud.conf overrides the annotation
 	case name == setting.SourceRanges:
 		return len(in.Service.Spec.LoadBalancerSourceRanges) > 0 // the field overrides the annotation
 	case name == setting.SubnetID, name == setting.MemberSubnetID:
-		return r.hasIngress && !slices.ContainsFunc(in.Nodes, hasAmbiguousAddress)
+		return r.HasIngress && !slices.ContainsFunc(in.Nodes, hasAmbiguousAddress)
 	case slices.Contains(slices.Concat(addressSettings, placementSettings, tlsSecuritySettings), name):
-		return r.hasIngress
+		return r.HasIngress
 	default:
 		return !slices.Contains(exposureSettings, name)
 	}
 }
 
 // keepValuesOfInvalidAnnotations warns about each invalid annotation, and gives its setting the previous value. It
-// restores only Service-wide settings; listenerBuilder restores those of the ports.
-func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations) {
+// restores only Service-wide settings; package kept restores those of the ports.
+func (intent *Intent) keepValuesOfInvalidAnnotations(invalid annotation.Invalid) {
 	preserved := map[stored.AnnotationKey]string{}
 	for key, p := range invalid {
 		intent.report.Warn(problem.SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
-		if value, found := intent.lastApplied.Annotation(storedAnnotationKey(key)); found {
-			preserved[storedAnnotationKey(key)] = value
+		if value, found := intent.lastApplied.Annotation(annotation.StoredKey(key)); found {
+			preserved[annotation.StoredKey(key)] = value
 		}
 	}
 	intent.applied.AddAnnotations(preserved)
-	if invalid.has(setting.KeepFloatingIP) {
+	if invalid.Has(setting.KeepFloatingIP) {
 		intent.keepFloatingIP = true
 	}
-	if invalid.has(setting.Tags) {
+	if invalid.Has(setting.Tags) {
 		// While the tags annotation is invalid, the load balancer keeps its tags: this adds none, and obsoleteTags
 		// removes none.
 		intent.creation.tags = nil
 	}
-	for _, name := range lists.Filter(tagAnnotations, invalid.has) {
+	for _, name := range lists.Filter(tagAnnotations, invalid.Has) {
 		intent.addedTags[name], _ = parseTags(string(storedTagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
 	}
-	if invalid.has(setting.MemberSubnetID) {
+	if invalid.Has(setting.MemberSubnetID) {
 		intent.vip.memberSubnetSetting.Value = intent.lastApplied.MemberSubnetID.Value()
 		intent.vip.memberSubnet = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.vip.memberSubnet)
 	}
-	if invalid.has(setting.SubnetID) {
+	if invalid.Has(setting.SubnetID) {
 		intent.vip.subnet.Value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.vip.subnet.Value)
 	}
 	derived := intent.config.EnableIngressHostname && strings.HasSuffix(intent.publishedIngress.Hostname, intent.config.IngressHostnameSuffix)
-	if invalid.has(setting.PublishedHostname) && !derived {
+	if invalid.Has(setting.PublishedHostname) && !derived {
 		intent.hostname = intent.publishedIngress.Hostname
 	}
-	if invalid.has(setting.IpMode) {
+	if invalid.Has(setting.IPMode) {
 		intent.ipMode = intent.publishedIPMode()
 	}
 }
@@ -171,13 +140,13 @@ func (intent *Intent) publishedIPMode() string {
 // blockCreationIfPlacementInvalid prevents the creation of a load balancer or floating IP while an annotation that
 // selects its address or placement is invalid.
 func (r *resolver) blockCreationIfPlacementInvalid() {
-	invalid, b := r.annotations.invalid, r.facts.Balancer
-	addressProblems := invalid.problemsFor(addressSettings)
+	invalid, b := r.annotations.Invalid, r.facts.Balancer
+	addressProblems := invalid.ProblemsFor(addressSettings)
 	switch {
 	case b == nil || b.Provisioning == tree.PendingDelete:
-		r.report.Problems = slices.Concat(r.report.Problems, addressProblems, invalid.problemsFor(placementSettings))
+		r.report.Problems = slices.Concat(r.report.Problems, addressProblems, invalid.ProblemsFor(placementSettings))
 	case b.Provisioning == tree.Failed: // the new load balancer can copy the other settings from the failed one
-		r.report.Problems = append(r.report.Problems, invalid.problemsFor([]string{setting.PortID})...)
+		r.report.Problems = append(r.report.Problems, invalid.ProblemsFor([]string{setting.PortID})...)
 	}
 	if ip := r.desired.FloatingIP; ip != nil && len(addressProblems) > 0 {
 		ip.BlockedReason = addressProblems[0].Error()
@@ -186,7 +155,7 @@ func (r *resolver) blockCreationIfPlacementInvalid() {
 
 // skipNewNodesIfSelectorInvalid keeps new nodes from becoming members while the node-selector annotation is invalid.
 func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
-	if !builder.annotations.invalid.has(setting.NodeSelector) {
+	if !builder.annotations.Invalid.Has(setting.NodeSelector) {
 		return
 	}
 	members := sets.New[string]()
@@ -215,7 +184,7 @@ func isIgnoredForWhitespace(in Input, key string) bool {
 	if key == setting.InternalLB && (trimmed != "true" || !isPublicIP(ShownAddress(in.Service))) {
 		return false
 	}
-	return in.lastApplied().WasIgnoredForWhitespace(key, storedAnnotationKey(key))
+	return in.lastApplied().WasIgnoredForWhitespace(key, annotation.StoredKey(key))
 }
 
 func isPublicIP(text string) bool {

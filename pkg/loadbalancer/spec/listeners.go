@@ -1,14 +1,13 @@
 package spec
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
-	"underlay/internal/lists"
-	"underlay/internal/owner"
-	"underlay/internal/text"
-	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/existing"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/kept"
+	"underlay/pkg/loadbalancer/spec/internal/listener"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -20,13 +19,13 @@ func (r *resolver) resolveListeners() {
 	builder.setAdoptedDescription()
 	builder.skipNewNodesIfSelectorInvalid()
 	builder.chooseMemberNodes()
-	all := builder.preservedMetricsListeners()
+	all := builder.merger.MetricsListeners(r.annotations.Invalid)
 	for i := range r.ports {
-		if l := builder.buildListener(r.ports[i]); l != nil {
+		if l := builder.buildListener(&r.ports[i]); l != nil {
 			all = append(all, *l)
 		}
 	}
-	all = append(all, r.buildMetricsListeners()...)
+	all = append(all, builder.buildMetricsListeners()...)
 	slices.SortFunc(all, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
 	for i := 1; i < len(all); i++ {
 		if all[i].Key() == all[i-1].Key() {
@@ -40,29 +39,84 @@ func (r *resolver) resolveListeners() {
 	}
 }
 
+// listenerBuilder combines the desired listeners with their members and allowed CIDRs.
+type listenerBuilder struct {
+	*resolver
+	existing  existing.Resources
+	merger    *kept.Merger
+	listeners *listener.Input
+}
+
+func (r *resolver) newListenerBuilder() *listenerBuilder {
+	builder := &listenerBuilder{resolver: r, existing: existing.Find(r.owner(), r.facts, &r.lastApplied)}
+	builder.merger = kept.NewMerger(kept.Input{
+		Ports: r.ports, Manual: r.manualSettings, Existing: &builder.existing, Capabilities: r.caps,
+		LastApplied: &r.lastApplied, SerialAPICalls: r.config.ProviderRequiresSerialAPICalls,
+	})
+	builder.listeners = r.listenerInput(r.caps, r.facts, &builder.existing)
+	return builder
+}
+
+// listenerInput returns what package listener needs. own holds the Service's resources in f.
+func (intent *Intent) listenerInput(caps tree.Capabilities, f facts.Facts, own *existing.Resources) *listener.Input {
+	return &listener.Input{
+		Capabilities: caps, Balancer: f.Balancer, Existing: own,
+		Service: intent.service, BalancerName: intent.cluster.BalancerName(intent.service), PoolKeys: intent.poolKeys,
+		ConfiguredProvider: intent.config.LBProvider, ClassMethod: intent.class.LBMethod,
+		Certificates: f.Certificates, StoredCertificates: f.StoredCertificates,
+	}
+}
+
+func (builder *listenerBuilder) existingPool(p *port.Port) *tree.Pool {
+	return p.ExistingPool(&builder.existing)
+}
+
+// setAdoptedDescription notes in the load balancer's description that another controller created it, if Octavia lacks
+// tags. Without tags, this controller identifies its cluster in the description, and so overwrites the text that showed
+// who created the load balancer.
+func (builder *listenerBuilder) setAdoptedDescription() {
+	if builder.existing.Adopted && !builder.caps.Has(tree.Tags) {
+		builder.desired.Balancer.Description = builder.cluster.AdoptedBalancerDescription(builder.service)
+	}
+}
+
 // buildListener returns the desired listener of a port, with its pool. It returns nil if the listener cannot be created
-// yet, because its certificate is missing or the Service is too large.
-func (builder *listenerBuilder) buildListener(port portIntent) *tree.Listener {
-	p := &port
-	if builder.oversized {
-		return builder.existingListenerWithNewMembers(p)
-	}
-	builder.preserveProtocols(p)
-	if !builder.checkProtocolSupport(p) { // the Service is rejected, but the port's members must still be updated
-		p.listenerProtocol, p.poolProtocol, p.secrets = p.key.Transport, p.key.Transport, nil
-	}
-	if len(p.secrets) > 0 && !builder.setCertificates(p) {
+// yet, because its certificate is missing or the Service is too large. Of a Service that is too large, only the members
+// are updated.
+func (builder *listenerBuilder) buildListener(requested *port.Port) *tree.Listener {
+	if builder.oversized && builder.existing.ByKey[requested.Key] == nil {
 		return nil
 	}
-	l := &tree.Listener{Name: p.listenerName, Protocol: p.listenerProtocol, Port: p.key.Port, Settings: builder.supportedListenerSettings(p)}
-	l.Pool = builder.buildPool(p)
-	builder.preserveSettings(p, l)
-	builder.preserveAllowedCIDRs(p, l)
-	if builder.caps.Has(tree.Tags) {
-		l.Tags, l.Pool.Tags = []string{builder.balancerName}, []string{builder.balancerName}
+	effective, problems := builder.merger.Merge(requested)
+	build := listener.Build
+	if builder.oversized {
+		build, problems = listener.Unchanged, nil
 	}
-	builder.preserveNames(l)
-	builder.tagPoolIfFollowingPods(p, l.Pool)
+	l, report := build(builder.listeners, effective)
+	builder.report.Add(problem.Report{Problems: problems})
+	if builder.report.Add(report); l == nil {
+		return nil
+	}
+	p, pool := &effective.Port, l.Pool
+	p.ListenerProtocol, p.PoolProtocol = l.Protocol, pool.Protocol
+
+	pool.Members = builder.desiredMembers(p, pool.Monitor)
+	if !builder.caps.Has(tree.Weights) {
+		pool.Members = slices.DeleteFunc(pool.Members, func(m tree.Member) bool { return *m.Weight == 0 })
+	}
+	pool.Members = builder.trimToQuota(p, pool.Members)
+	builder.followPods(p, pool)
+	builder.preserveMemberSettings(p, pool.Members, effective.MonitorPort)
+	builder.report.Add(listener.CheckMonitor(builder.caps, &effective, pool))
+	if builder.oversized {
+		return l
+	}
+	if builder.allowedCIDRs == nil {
+		builder.allowedCIDRs = builder.desiredAllowedCIDRs()
+	}
+	l.Settings.AllowedCIDRs = builder.allowedCIDRs
+	builder.preserveAllowedCIDRs(p, l)
+	builder.tagPoolIfFollowingPods(p, pool)
 	return l
 }
 
@@ -72,87 +126,4 @@ func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 		return nil
 	}
 	return r.facts.Balancer.Listener(key)
-}
-
-// preserveNames copies the names of the existing listener and pool into the desired listener l, and leaves an untagged
-// pool untagged. This avoids cosmetic updates, each of which blocks other changes in Octavia.
-func (r *resolver) preserveNames(l *tree.Listener) {
-	actual := r.actualListener(l.Key())
-	if actual == nil || !slices.Contains(actual.Tags, r.balancerName) && !strings.HasSuffix(actual.Name, "_"+r.balancerName) {
-		return
-	}
-	l.Name = cmp.Or(actual.Name, l.Name)
-	pool := actual.Pool
-	if l.Pool == nil || pool == nil {
-		return
-	}
-	untagged := len(owner.ServicesOfPart(pool.Tags, "", r.balancerName)) == 0
-	// Nothing on the existing pool identifies the Service. Keep the standard name and tag in the desired pool, so that
-	// it can be identified if it is recreated.
-	if untagged && !r.isOwnPoolName(pool.Name) {
-		return
-	}
-	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // pool names must be unique within the load balancer
-		l.Pool.Name = pool.Name
-	}
-	if untagged && pool.Protocol == l.Pool.Protocol {
-		l.Pool.Tags = nil
-	}
-}
-
-func (r *resolver) isOwnPoolName(name string) bool {
-	balancerName := owner.BalancerOfPartName(name)
-	return balancerName == r.balancerName || balancerName == owner.LegacyBalancerName(r.service) || owner.IsLegacyPoolName(name)
-}
-
-// checkProtocolSupport reports whether Octavia and the provider support the port's protocols, and records a problem if
-// not.
-func (r *resolver) checkProtocolSupport(p *portIntent) bool {
-	before := len(r.report.Problems)
-	where := "port " + cmp.Or(p.port.Name, p.key.String())
-	if p.key.Transport == tree.SCTP && !r.caps.Has(tree.SCTPListeners) {
-		r.report.Reject(where, "SCTP", "needs Octavia 2.23, but this is "+problem.DescribeOctavia(r.caps), "remove the port")
-	}
-	if p.poolProtocol == tree.ProxyV2 && r.caps.Has(tree.Layer7) && !r.caps.Has(tree.ProxyV2Pools) {
-		r.report.RejectUnsupported(r.caps, setting.ProxyProtocol, p.requestedBy[setting.ProxyProtocol])
-	}
-	if !r.caps.Has(tree.Layer7) && (p.listenerProtocol != p.key.Transport || p.poolProtocol != p.key.Transport) {
-		requested := lists.Filter([]string{setting.TlsContainer, setting.ForwardedFor, setting.ProxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
-		for _, name := range requested {
-			r.report.RejectUnsupported(r.caps, name, p.requestedBy[name])
-		}
-		if len(requested) == 0 {
-			r.report.Reject(where, string(p.listenerProtocol), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
-		}
-	}
-	return len(r.report.Problems) == before
-}
-
-// supportedListenerSettings returns the port's listener settings that the API version and provider support. Each
-// unsupported setting causes a warning or an error.
-func (r *resolver) supportedListenerSettings(p *portIntent) tree.ListenerSettings {
-	l := &tree.Listener{Settings: p.settings}
-	for _, row := range setting.ListenerFieldSettings {
-		if r.caps.Has(row.RequiredFeature) {
-			continue
-		}
-		row.Clear(l)
-		if key := p.requestedBy[row.Name]; key != "" && row.SecurityCritical {
-			r.report.RejectUnsupported(r.caps, row.Name, key)
-		} else {
-			r.report.WarnUnsupported(r.caps, row.Name, key)
-		}
-	}
-	if !r.caps.Has(tree.HSTSHeader) {
-		l.Settings.HSTS = nil
-		if key := p.requestedBy[setting.HstsMaxAge]; key != "" {
-			r.report.RejectUnsupported(r.caps, setting.HstsMaxAge, key)
-		}
-	}
-	r.checkCiphers(p)
-	if r.allowedCIDRs == nil {
-		r.allowedCIDRs = r.desiredAllowedCIDRs()
-	}
-	l.Settings.AllowedCIDRs = r.allowedCIDRs
-	return l.Settings
 }

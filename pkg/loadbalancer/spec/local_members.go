@@ -15,6 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -33,7 +34,7 @@ func (intent Intent) NeedsLocalEndpoints(f facts.Facts) bool {
 }
 
 func (intent *Intent) hasLocalPolicy() bool {
-	return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.healthCheckNodePort != 0 })
+	return slices.ContainsFunc(intent.ports, func(p port.Port) bool { return p.HealthCheckNodePort != 0 })
 }
 
 // mayFollowPods reports whether the Service's pools follow its pods while it has externalTrafficPolicy=Local.
@@ -66,9 +67,9 @@ func (r *resolver) recordFollowsPods(applied *stored.Settings) {
 
 // tagPoolIfFollowingPods saves the result of mayFollowPods on the port's desired pool. An existing pool is not updated
 // until the Service has externalTrafficPolicy=Local.
-func (builder *listenerBuilder) tagPoolIfFollowingPods(p *portIntent, pool *tree.Pool) {
+func (builder *listenerBuilder) tagPoolIfFollowingPods(p *port.Port, pool *tree.Pool) {
 	existing := builder.existingPool(p)
-	if builder.followsPods && (p.healthCheckNodePort != 0 || existing == nil || hasFollowsPodsTag(existing)) {
+	if builder.followsPods && (p.HealthCheckNodePort != 0 || existing == nil || hasFollowsPodsTag(existing)) {
 		pool.Tags = append(pool.Tags, owner.FollowsPodsTag)
 	}
 }
@@ -87,8 +88,8 @@ func monitorFindsPods(protocol tree.Protocol, monitored bool) bool {
 }
 
 // followPods removes the nodes without a pod from the port's desired pool, if that pool follows the pods.
-func (builder *listenerBuilder) followPods(p *portIntent, pool *tree.Pool) {
-	if !builder.followsPods || p.healthCheckNodePort == 0 || monitorFindsPods(pool.Protocol, pool.Monitor != nil) {
+func (builder *listenerBuilder) followPods(p *port.Port, pool *tree.Pool) {
+	if !builder.followsPods || p.HealthCheckNodePort == 0 || monitorFindsPods(pool.Protocol, pool.Monitor != nil) {
 		return
 	}
 	pool.FollowsPods = true
@@ -104,7 +105,7 @@ func (builder *listenerBuilder) followPods(p *portIntent, pool *tree.Pool) {
 	var chosen []tree.Member
 	for _, family := range builder.memberFamilies(p) {
 		candidates := lists.Filter(pool.Members, func(m tree.Member) bool { return ips.FamilyOf(m.Address) == family })
-		nodes := groupNodesByPodState(known.Slices, p.port.Name, family)
+		nodes := groupNodesByPodState(known.Slices, p.Spec.Name, family)
 		if len(nodes.serving) > 0 && len(candidates) > 0 && len(membersOnNodes(candidates, nodes.serving)) == 0 {
 			builder.report.Warn(problem.UnwatchedTraffic, "the Service's pods run only on nodes that are down or cannot be members, so traffic may be lost; "+
 				"check the label %s and the annotation %s", v1.LabelNodeExcludeBalancers, setting.Prefix+setting.NodeSelector)

@@ -95,7 +95,7 @@ func (builder *listenerBuilder) newSubsetRequest() subset.Request {
 		Now: builder.facts.Now, Search: builder.facts.Search.Action,
 		Minimal: builder.facts.Balancer != nil && builder.facts.Balancer.Provisioning == tree.Failed,
 	}
-	if pools := builder.poolsInUse(); len(pools) > 0 && builder.annotations.invalid.has(setting.MaxMemberNodes) {
+	if pools := builder.poolsInUse(); len(pools) > 0 && builder.annotations.Invalid.Has(setting.MaxMemberNodes) {
 		request.Limit, request.Minimal = max(countServingNodes(pools[0]), 1), true
 	}
 	return request
@@ -106,7 +106,7 @@ func (builder *listenerBuilder) newSubsetRequest() subset.Request {
 func (r *resolver) backendsByFamily() (all [][]*backend) {
 	families := sets.New[v1.IPFamily]()
 	for _, p := range lists.Pointers(r.ports) {
-		if !p.usesPodMembers {
+		if !p.UsesPodMembers {
 			families.Insert(r.memberFamilies(p)...)
 		}
 	}

@@ -14,8 +14,10 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -28,12 +30,11 @@ func MemberLimit(service *v1.Service, conf config.LoadBalancer) int {
 	if service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
 		return noMemberLimit
 	}
-	r := &reader{rawValues: service.Annotations}
-	return r.serviceScope().readMemberLimit(conf)
+	return readMemberLimit(annotation.Of(service.Annotations), conf)
 }
 
-func (s annotationScope) readMemberLimit(conf config.LoadBalancer) int {
-	return min(cmp.Or(s.integer(setting.MaxMemberNodes, conf.MaxMemberNodes).Value, noMemberLimit), noMemberLimit)
+func readMemberLimit(s annotation.Scope, conf config.LoadBalancer) int {
+	return min(cmp.Or(s.Int(setting.MaxMemberNodes, conf.MaxMemberNodes).Value, noMemberLimit), noMemberLimit)
 }
 
 // LimitsNodes reports whether there are more nodes than the Service's limit.
@@ -86,8 +87,8 @@ func (builder *listenerBuilder) addNodesWithPodsFirst() {
 
 // trimToQuota returns the desired members of a pool without those that the Service can do without, if Octavia's quota of
 // members has been reached. Nodes are then added only up to the limit, and each takes the place of a drained member.
-func (builder *listenerBuilder) trimToQuota(p *portIntent, members []tree.Member) []tree.Member {
-	if p.usesPodMembers || !builder.desired.Selection.ByNodeStatus {
+func (builder *listenerBuilder) trimToQuota(p *port.Port, members []tree.Member) []tree.Member {
+	if p.UsesPodMembers || !builder.desired.Selection.ByNodeStatus {
 		return members
 	}
 	current := sets.New(lists.Map(ptr.Deref(builder.existingPool(p), tree.Pool{}).Members, func(m tree.Member) string { return m.Address })...)
@@ -163,7 +164,7 @@ func (intent Intent) MonitoredPools(f facts.Facts) (pools []*tree.Pool, onTrial 
 	builder := intent.newResolver(f).newListenerBuilder()
 	for _, p := range lists.Pointers(intent.ports) {
 		pool := builder.existingPool(p)
-		if p.usesPodMembers || pool == nil || pool.Monitor == nil || pool.Monitor.Disabled {
+		if p.UsesPodMembers || pool == nil || pool.Monitor == nil || pool.Monitor.Disabled {
 			continue
 		}
 		pools = append(pools, pool)

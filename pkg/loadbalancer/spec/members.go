@@ -14,6 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -41,7 +42,7 @@ func (r *resolver) resolveBackends() {
 	}
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
 	awaitsFirstNode := r.facts.Balancer == nil && r.isWaitingForFirstNode()
-	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.usesPodMembers }) {
+	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p port.Port) bool { return !p.UsesPodMembers }) {
 		r.report.Warn(problem.NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
 	}
 	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation, or the configured
@@ -268,15 +269,15 @@ func (r *resolver) desiredVIPSubnetID(family v1.IPFamily) string {
 }
 
 // desiredMembers returns the sorted members of the port's pool. The result is never nil.
-func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.Member {
+func (r *resolver) desiredMembers(p *port.Port, monitor *tree.Monitor) []tree.Member {
 	var monitorPort *int
 	if r.caps.Has(tree.MonitorPort) {
 		monitorPort = new(0)
 		if monitor != nil && monitor.Type == "HTTP" {
-			monitorPort = new(p.healthCheckNodePort)
+			monitorPort = new(p.HealthCheckNodePort)
 		}
 	}
-	if p.usesPodMembers {
+	if p.UsesPodMembers {
 		return r.podMembers(p, monitorPort)
 	}
 	members, families := make([]tree.Member, 0, min(len(r.backends), r.memberLimit)), r.memberFamilies(p)
@@ -285,7 +286,7 @@ func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.M
 		if !slices.Contains(families, m.family) || m.role == subset.NoMember {
 			continue
 		}
-		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.port.NodePort)}, Name: m.name, Weight: new(1), MonitorPort: monitorPort}
+		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.Spec.NodePort)}, Name: m.name, Weight: new(1), MonitorPort: monitorPort}
 		if m.role == subset.Drained {
 			*member.Weight = 0
 		}
@@ -305,12 +306,12 @@ func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.M
 // memberFamilies returns the IP families of a pool's members. A TCP proxy can forward clients of both families to
 // members of one family. The ovn provider and LVS, which forwards UDP and SCTP in an amphora, need members of the
 // client's own family.
-func (r *resolver) memberFamilies(p *portIntent) []v1.IPFamily {
+func (r *resolver) memberFamilies(p *port.Port) []v1.IPFamily {
 	common := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
-	if p.usesPodMembers && len(common) == 1 {
+	if p.UsesPodMembers && len(common) == 1 {
 		return common // the load balancer reaches pods only from the subnet of a VIP
 	}
-	if p.key.Transport == tree.TCP && r.caps.Provider != tree.OVN || len(common) == 0 {
+	if p.Key.Transport == tree.TCP && r.caps.Provider != tree.OVN || len(common) == 0 {
 		return r.families[:1]
 	}
 	return common

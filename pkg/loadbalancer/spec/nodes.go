@@ -18,6 +18,7 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 )
@@ -70,10 +71,10 @@ func (intent *Intent) isWaitingForFirstNode() bool {
 
 // readNodes sets intent.nodes and intent.allNodes, sorted by name. Nodes that are excluded from load balancers are
 // normally left out of both. If the pool members are pods, allNodes includes them, because a pod can run on any node.
-func (intent *Intent) readNodes(s annotationScope, in Input) {
-	selector, usesPods := s.labels(setting.NodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
+func (intent *Intent) readNodes(s annotation.Scope, in Input) {
+	selector, usesPods := s.Labels(setting.NodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
 	withPods := nodesWithPods(in)
-	intent.memberLimit, intent.configuredMemberLimit = MemberLimit(in.Service, in.Config), s.readMemberLimit(in.Config)
+	intent.memberLimit, intent.configuredMemberLimit = MemberLimit(in.Service, in.Config), readMemberLimit(s, in.Config)
 	intent.nodes, intent.allNodes = make([]node, 0, len(in.Nodes)), make([]node, 0, len(in.Nodes))
 	for _, n := range slices.SortedFunc(slices.Values(in.Nodes), func(a, b *v1.Node) int { return cmp.Compare(a.Name, b.Name) }) {
 		if Excluded(n) && !usesPods {
@@ -142,8 +143,7 @@ func explainNoNodes(all []*v1.Node, selector setting.Value[map[string]string]) s
 
 // Selects reports whether the Service's node selector matches the node.
 func Selects(service *v1.Service, conf config.LoadBalancer, n *v1.Node) bool {
-	r := &reader{rawValues: service.Annotations}
-	return matchesSelector(n, r.serviceScope().labels(setting.NodeSelector, conf.NodeSelector).Value)
+	return matchesSelector(n, annotation.Of(service.Annotations).Labels(setting.NodeSelector, conf.NodeSelector).Value)
 }
 
 func matchesSelector(n *v1.Node, selector map[string]string) bool {

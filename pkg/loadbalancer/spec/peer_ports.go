@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
@@ -33,23 +35,23 @@ func (r *resolver) checkPeerPorts() {
 		return
 	}
 	current, planned := r.countListeners()
-	add := func(exposed tree.Key, affects func(*portIntent) bool) {
+	add := func(exposed tree.Key, affects func(*port.Port) bool) {
 		cause, advice := describePeerPort(exposed, planned)
 		r.addMissingProtection(r.unenforcedRestriction(problem.SourceRangesNotEnforced, cause, advice, affects))
 	}
-	isNew := func(p *portIntent) bool { return !r.serves(p) }
+	isNew := func(p *port.Port) bool { return !r.serves(p) }
 	changesBalancer := r.facts.Balancer != nil && (r.wasPublished() || r.facts.Shared)
-	addsListener := func(p *portIntent) bool { return changesBalancer && isNew(p) && r.actualListener(p.key) == nil }
+	addsListener := func(p *port.Port) bool { return changesBalancer && isNew(p) && r.actualListener(p.Key) == nil }
 	for _, p := range lists.Pointers(r.ports) {
 		switch {
-		case !isPeerPort(p.key, planned+peerPortDrift) || !r.restrictsClients(p):
-		case isPeerPort(p.key, current), isNew(p) && isPeerPort(p.key, planned), addsListener(p):
-			add(p.key, func(other *portIntent) bool { return other.key == p.key })
-		case isPeerPort(p.key, planned):
-			add(p.key, isNew)
+		case !isPeerPort(p.Key, planned+peerPortDrift) || !r.restrictsClients(p):
+		case isPeerPort(p.Key, current), isNew(p) && isPeerPort(p.Key, planned), addsListener(p):
+			add(p.Key, func(other *port.Port) bool { return other.Key == p.Key })
+		case isPeerPort(p.Key, planned):
+			add(p.Key, isNew)
 			r.warnIfPeerPortPossible(p, planned)
 		default: // even if no port is new, so that the ports are recorded and a lost listener is not taken for a new one
-			add(p.key, addsListener)
+			add(p.Key, addsListener)
 			r.warnIfPeerPortPossible(p, planned)
 		}
 	}
@@ -66,9 +68,9 @@ func (r *resolver) checkPeerPorts() {
 
 // warnIfPeerPortPossible warns about an existing listener that is open to all clients if earlier listeners have moved the
 // peer ports up. Nothing shows whether they have.
-func (r *resolver) warnIfPeerPortPossible(p *portIntent, listeners int) {
+func (r *resolver) warnIfPeerPortPossible(p *port.Port, listeners int) {
 	if r.ownListener(p) != nil {
-		cause, advice := describePeerPort(p.key, listeners)
+		cause, advice := describePeerPort(p.Key, listeners)
 		r.report.Advise(problem.SourceRangesNotEnforced, "%s may not be enforced if the load balancer has had other listeners: %s; %s",
 			cmp.Or(r.ranges.Key, "the restriction of clients"), cause, advice)
 	}
@@ -93,7 +95,7 @@ func (r *resolver) countListeners() (current, planned int) {
 }
 
 // restrictsClients reports whether the port's listener is meant to block some clients.
-func (r *resolver) restrictsClients(p *portIntent) bool {
-	_, manual := r.manualSettings.ValueForPort(p.key, sourceRangesSetting)
+func (r *resolver) restrictsClients(p *port.Port) bool {
+	_, manual := r.manualSettings.ValueForPort(p.Key, stored.SourceRanges)
 	return manual || slices.ContainsFunc([]source.Ranges{r.ranges, r.listenerRanges(p)}, func(ranges source.Ranges) bool { return ranges.BlocksSomeClients(r.vipFamilies...) })
 }

@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -86,20 +87,32 @@ func newPod(e *discovery.Endpoint, port int) (pod, bool) {
 	return p, p.Address != ""
 }
 
+// podsOfPorts returns the pods of each port whose members are pods, by the port's name.
+func podsOfPorts(ports []port.Port, endpoints []*discovery.EndpointSlice) map[string][]pod {
+	if !slices.ContainsFunc(ports, func(p port.Port) bool { return p.UsesPodMembers }) {
+		return nil
+	}
+	all := podsByPort(endpoints)
+	for name, pods := range all {
+		all[name] = normalizePods(pods)
+	}
+	return all
+}
+
 // podMembers returns a member for each pod of the port, or no members and a warning if the load balancer cannot reach
 // pods. The members have no subnet ID: the load balancer reaches them from its own subnet through the router, which has
 // a route to each node's pod CIDR.
-func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
+func (r *resolver) podMembers(p *port.Port, monitorPort *int) []tree.Member {
 	members, families := []tree.Member{}, r.memberFamilies(p)
 	if !r.canReachPods() {
 		why := "a load balancer cannot reach pods without pod routes on the router"
 		if r.podRoutes {
 			why = "the provider " + r.caps.Provider + " cannot reach pods"
 		}
-		r.report.Warn(problem.NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.key, why)
+		r.report.Warn(problem.NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.Key, why)
 		return members
 	}
-	for _, pod := range p.pods {
+	for _, pod := range r.pods[p.Spec.Name] {
 		if slices.Contains(families, pod.family) {
 			members = append(members, tree.Member{Target: pod.Target, Name: pod.name, Weight: new(pod.weight), MonitorPort: monitorPort})
 		}
@@ -113,25 +126,25 @@ func (r *resolver) canReachPods() bool { return r.podRoutes && r.caps.Provider !
 
 // memberPortNumbers returns the port numbers to which the load balancer sends the traffic of a Service port: the
 // NodePort or, if the members are pods, the pods' ports. A numeric targetPort is included even before any pod exists.
-func (r *resolver) memberPortNumbers(p *portIntent) []int {
-	if !p.usesPodMembers {
-		return []int{int(p.port.NodePort)}
+func (r *resolver) memberPortNumbers(p *port.Port) []int {
+	if !p.UsesPodMembers {
+		return []int{int(p.Spec.NodePort)}
 	}
 	if !r.canReachPods() {
 		return nil
 	}
 	var all []int
-	if number := p.port.TargetPort.IntValue(); number > 0 {
+	if number := p.Spec.TargetPort.IntValue(); number > 0 {
 		all = append(all, number)
 	}
-	for _, pod := range p.pods {
+	for _, pod := range r.pods[p.Spec.Name] {
 		all = append(all, pod.Port)
 	}
 	return lists.Unique(all)
 }
 
 func (r *resolver) hasPodMembers() bool {
-	return r.canReachPods() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.usesPodMembers })
+	return r.canReachPods() && slices.ContainsFunc(r.ports, func(p port.Port) bool { return p.UsesPodMembers })
 }
 
 // PodPort is a port of a Service whose members are pods.
@@ -150,14 +163,14 @@ func PodPorts(in Input) []PodPort {
 	intent, _ := Read(in) // the error is ignored, because an invalid Service still gets member updates
 	var all []PodPort
 	for _, p := range lists.Pointers(intent.ports) {
-		if !p.usesPodMembers {
+		if !p.UsesPodMembers {
 			continue
 		}
 		port := PodPort{
-			Targets: map[string][]tree.Target{}, NeedsSecret: len(p.secrets) > 0,
-			Detection: time.Duration(p.monitor.retriesDown*(p.monitor.delay+p.monitor.timeout)+p.monitor.delay) * time.Second,
+			Targets: map[string][]tree.Target{}, NeedsSecret: len(p.Secrets) > 0,
+			Detection: p.Detection(),
 		}
-		for _, pod := range p.pods {
+		for _, pod := range intent.pods[p.Spec.Name] {
 			if pod.weight > 0 {
 				port.Targets[pod.name] = append(port.Targets[pod.name], pod.Target)
 			}
@@ -173,12 +186,12 @@ func PodPorts(in Input) []PodPort {
 //
 // The members are returned unchanged if they are nodes, or if none of them would be left to accept new connections.
 func (intent Intent) WithoutStoppedPods(key tree.Key, members []tree.Member, endpoints []*discovery.EndpointSlice, caps tree.Capabilities) []tree.Member {
-	port := lists.First(intent.ports, func(p portIntent) bool { return p.key == key && p.usesPodMembers })
+	port := lists.First(intent.ports, func(p port.Port) bool { return p.Key == key && p.UsesPodMembers })
 	if port == nil {
 		return members
 	}
 	weights := map[tree.Target]int{}
-	for _, pod := range normalizePods(podsByPort(endpoints)[port.port.Name]) {
+	for _, pod := range normalizePods(podsByPort(endpoints)[port.Spec.Name]) {
 		weights[pod.Target] = pod.weight
 	}
 	var remaining []tree.Member

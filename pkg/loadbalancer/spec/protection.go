@@ -11,6 +11,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -26,9 +27,9 @@ type missingProtection struct {
 	// warning is reported for a port that is served without the protection.
 	warning problem.Notice
 	// affects reports whether a port lacks the protection. If it is nil, all ports do.
-	affects func(*portIntent) bool
+	affects func(*port.Port) bool
 	// widens reports whether a port that already serves would be less protected than it is now. It may be nil.
-	widens func(*portIntent) bool
+	widens func(*port.Port) bool
 	// unenforced is true if the cloud cannot restrict the clients. allow-unenforced-ranges in cloud.conf accepts that.
 	unenforced bool
 	// unknownKey is true if the protection is only guessed from an unknown key.
@@ -52,10 +53,10 @@ func (intent *Intent) addMissingProtection(missing missingProtection) {
 }
 
 // forAllPorts returns a function for missingProtection.widens that has the same result for all ports.
-func forAllPorts(result bool) func(*portIntent) bool { return func(*portIntent) bool { return result } }
+func forAllPorts(result bool) func(*port.Port) bool { return func(*port.Port) bool { return result } }
 
 // unenforcedRestriction describes a restriction of clients that the cloud does not enforce, because of cause.
-func (r *resolver) unenforcedRestriction(reason, cause, advice string, affects func(*portIntent) bool) missingProtection {
+func (r *resolver) unenforcedRestriction(reason, cause, advice string, affects func(*port.Port) bool) missingProtection {
 	key := r.ranges.Key
 	if key == "" {
 		key = "the restriction of clients"
@@ -89,25 +90,25 @@ func (r *resolver) admitPorts() {
 				widens = true
 				r.report.Problems = append(r.report.Problems, missing.problemWith(r.rangesDespiteWidening(missing)))
 			case !consented && !r.serves(p):
-				refused[p.key] = true
+				refused[p.Key] = true
 				refusals = append(refusals, missing.problemWith(problem.RangesKnown))
 			default:
 				r.report.Notices = append(r.report.Notices, missing.warning)
 			}
 		}
 	}
-	admitted := lists.Filter(r.ports, func(p portIntent) bool { return !refused[p.key] })
+	admitted := lists.Filter(r.ports, func(p port.Port) bool { return !refused[p.Key] })
 	if len(admitted) == 0 || len(r.report.Problems) > 0 {
 		r.report.Problems = append(r.report.Problems, refusals...)
 	} else if len(refused) > 0 {
-		ports := lists.Filter(lists.Map(r.ports, func(p portIntent) tree.Key { return p.key }), func(key tree.Key) bool { return refused[key] })
+		ports := lists.Filter(lists.Map(r.ports, func(p port.Port) tree.Key { return p.Key }), func(key tree.Key) bool { return refused[key] })
 		r.desired.Refusal = &RefusedPortsError{Ports: ports, Err: refusals.Join()}
 	}
 	if len(admitted) > 0 {
 		r.ports = admitted
 	}
 	if !widens {
-		r.desired.AdmittedPorts = append([]tree.Key{}, lists.Map(admitted, func(p portIntent) tree.Key { return p.key })...)
+		r.desired.AdmittedPorts = append([]tree.Key{}, lists.Map(admitted, func(p port.Port) tree.Key { return p.Key })...)
 	}
 }
 
@@ -121,7 +122,7 @@ func (r *resolver) rangesDespiteWidening(missing *missingProtection) problem.Ran
 }
 
 // wouldWiden reports whether applying the Service's settings would take a protection from a port that has it now.
-func (r *resolver) wouldWiden(missing *missingProtection, p *portIntent) bool {
+func (r *resolver) wouldWiden(missing *missingProtection, p *port.Port) bool {
 	if missing.unknownKey && r.liftsProtection(p) {
 		return true
 	}
@@ -129,8 +130,8 @@ func (r *resolver) wouldWiden(missing *missingProtection, p *portIntent) bool {
 }
 
 // ownListener returns the Service's existing listener for the port, or nil.
-func (r *resolver) ownListener(p *portIntent) *tree.Listener {
-	if l := r.actualListener(p.key); l != nil && r.owner().Owns(l.Tags, l.Name, l.Pool) {
+func (r *resolver) ownListener(p *port.Port) *tree.Listener {
+	if l := r.actualListener(p.Key); l != nil && r.owner().Owns(l.Tags, l.Name, l.Pool) {
 		return l
 	}
 	return nil
@@ -150,11 +151,11 @@ func (e *RefusedPortsError) Error() string {
 
 // serves reports whether clients could already reach the port through a load balancer of this cloud, even if its
 // listener or the whole load balancer has since been deleted.
-func (r *resolver) serves(p *portIntent) bool {
+func (r *resolver) serves(p *port.Port) bool {
 	if r.servingPorts == nil {
 		r.servingPorts = r.findServingPorts()
 	}
-	return r.servingPorts[p.key.String()]
+	return r.servingPorts[p.Key.String()]
 }
 
 // findServingPorts returns the ports for which serves is true, written as in "TCP/80".
@@ -165,8 +166,8 @@ func (r *resolver) findServingPorts() map[string]bool {
 		for _, p := range lists.Pointers(r.ports) {
 			// A pool without a listener shows that the listener was deleted. A pool of another protocol may instead
 			// have been created for a listener with TLS that was never added.
-			if builder.existing.ByKey[p.key] != nil || builder.existingPool(p) != nil {
-				ports = append(ports, p.key.String())
+			if builder.existing.ByKey[p.Key] != nil || builder.existingPool(p) != nil {
+				ports = append(ports, p.Key.String())
 			}
 		}
 	}
@@ -175,7 +176,7 @@ func (r *resolver) findServingPorts() map[string]bool {
 	case recorded.HasValue():
 		ports = append(ports, recorded.Value().Items()...)
 	case r.hasLostBalancer(): // and no port was refused at the last reconcile
-		ports = lists.Map(r.ports, func(p portIntent) string { return p.key.String() })
+		ports = lists.Map(r.ports, func(p port.Port) string { return p.Key.String() })
 	}
 	serving := map[string]bool{}
 	for _, port := range ports {
@@ -198,7 +199,7 @@ func (r *resolver) hasLostBalancer() bool {
 // floating IP.
 func (r *resolver) isReachable() bool {
 	atVIP := r.internal || r.publicIPv4Network() != "" || r.mayHaveGlobalVIP()
-	return atVIP || r.exemptions.hasFloatingIP || r.wasPublished()
+	return atVIP || r.exemptions.HasFloatingIP || r.wasPublished()
 }
 
 // wasPublished reports whether the Service has had an address, even if its status has been cleared since.
@@ -219,31 +220,27 @@ func (intent Intent) RecordingPorts(desired tree.Desired) Intent {
 // checkTLSToMembers checks that each port that decrypts or parses requests can encrypt them again, if the Service
 // requests that. A pool that uses the PROXY protocol does not.
 func (r *resolver) checkTLSToMembers() {
-	conflict := lists.Find(lists.Pointers(r.ports), (*portIntent).dropsTLSToMembers)
+	conflict := lists.Find(lists.Pointers(r.ports), (*port.Port).DropsTLSToMembers)
 	if conflict == nil {
 		return
 	}
-	key, proxyKey := conflict.annotations.text(setting.TlsToMembers, "").Key, conflict.requestedBy[setting.ProxyProtocol]
+	key, proxyKey := conflict.Annotations.Text(setting.TLSToMembers, "").Key, conflict.RequestedBy[setting.ProxyProtocol]
 	const advice = "turn one of them off, for the port or for the Service"
 	r.addMissingProtection(missingProtection{
 		problem: problem.Problem{Key: key, Message: "cannot be used together with " + proxyKey + ", which would send requests to the members in plain text", Advice: advice},
 		warning: problem.Notice{Reason: problem.SettingNotSupported, Message: key + " has no effect together with " + proxyKey + ", so the members get requests in plain text; " + advice},
-		affects: (*portIntent).dropsTLSToMembers,
-		widens: func(p *portIntent) bool {
-			switch l := r.actualListener(p.key); {
-			case l != nil && !parsesHTTP(l.Protocol): // it passes TLS through
+		affects: (*port.Port).DropsTLSToMembers,
+		widens: func(p *port.Port) bool {
+			switch l := r.actualListener(p.Key); {
+			case l != nil && !l.Protocol.ParsesHTTP(): // it passes TLS through
 				return true
 			case l != nil && l.Pool != nil:
 				return ptr.Deref(l.Pool.Settings.TLSEnabled, false)
 			default:
-				return r.hadProtection(setting.TlsToMembers)
+				return r.hadProtection(setting.TLSToMembers)
 			}
 		},
 	})
-}
-
-func (p *portIntent) dropsTLSToMembers() bool {
-	return parsesHTTP(p.listenerProtocol) && isProxyProtocol(p.poolProtocol) && p.annotations.text(setting.TlsToMembers, "").Value == "true"
 }
 
 // ListenersOfOthers returns the listeners of b that do not belong to the Service.

@@ -10,14 +10,16 @@ import (
 	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func (s annotationScope) readSourceRanges(service *v1.Service) source.Ranges {
-	annotated := s.cidrs(setting.SourceRanges)
+func readSourceRanges(s annotation.Scope, service *v1.Service) source.Ranges {
+	annotated := s.CIDRs(setting.SourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
 		return source.Ranges(annotated)
 	}
@@ -30,11 +32,11 @@ func (s annotationScope) readSourceRanges(service *v1.Service) source.Ranges {
 
 // currentClients returns the clients that the port's listener or, with ovn, the controller's own security group rules
 // admit now. It returns none if the Service has no such listener or rule.
-func (r *resolver) currentClients(p *portIntent) access.Clients {
+func (r *resolver) currentClients(p *port.Port) access.Clients {
 	b, l := &tree.Balancer{Provider: r.caps.Provider}, r.ownListener(p)
 	if r.managedGroupEnforcesRanges() { // the group can outlast the listener
 		members := lists.Map(r.memberPortNumbers(p), func(number int) tree.Member { return tree.Member{Target: tree.Target{Port: number}} })
-		return access.Admitted(b, &tree.Listener{Protocol: p.key.Transport, Pool: &tree.Pool{Members: members}}, r.managedRules()).Clients
+		return access.Admitted(b, &tree.Listener{Protocol: p.Key.Transport, Pool: &tree.Pool{Members: members}}, r.managedRules()).Clients
 	}
 	if l == nil {
 		return nil

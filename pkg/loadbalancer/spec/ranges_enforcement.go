@@ -19,6 +19,7 @@ import (
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -137,8 +138,8 @@ func (r *resolver) checkSourceRangesEnforced() {
 	case !found.certain:
 		r.report.Advise(reason, "%s may not be enforced: %s", key, found.cause)
 	default:
-		missing := r.unenforcedRestriction(reason, found.cause, advice, func(p *portIntent) bool {
-			return r.findSourceRangeLeak([]portIntent{*p}).certain
+		missing := r.unenforcedRestriction(reason, found.cause, advice, func(p *port.Port) bool {
+			return r.findSourceRangeLeak([]port.Port{*p}).certain
 		})
 		if found.public && !r.caps.Has(tree.AllowedCIDRs) {
 			missing.widens = forAllPorts(!r.allowsNoNewClients())
@@ -149,7 +150,7 @@ func (r *resolver) checkSourceRangesEnforced() {
 
 // findSourceRangeLeak returns the most severe leak through which clients outside the source ranges can reach the
 // ports.
-func (r *resolver) findSourceRangeLeak(ports []portIntent) (found accessLeak) {
+func (r *resolver) findSourceRangeLeak(ports []port.Port) (found accessLeak) {
 	if r.caps.Has(tree.AllowedCIDRs) {
 		return r.findAmphoraAccessLeak()
 	}
@@ -163,7 +164,7 @@ func (r *resolver) findSourceRangeLeak(ports []portIntent) (found accessLeak) {
 
 // findSourceRangeLeakForFamily returns how clients of one IP family can bypass the source ranges, on a load balancer
 // that does not support allowed CIDRs.
-func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []portIntent) accessLeak {
+func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []port.Port) accessLeak {
 	switch {
 	case r.caps.Provider != tree.OVN:
 		return accessLeak{cause: "it needs Octavia 2.12, but this is " + problem.DescribeOctavia(r.caps), certain: true, public: true}
@@ -247,7 +248,7 @@ func (r *resolver) warnIfFamilyHasNoRanges() {
 // findLeakInNodeSecurityGroups returns the most severe leak through which the nodes' security groups let unwanted
 // clients reach the NodePorts. isAllowed reports whether a rule's remote prefix is acceptable. Rules with a remote
 // group are ignored, because they allow only that group's servers.
-func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, ports []portIntent, isAllowed func(netip.Prefix) bool) (found accessLeak) {
+func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, ports []port.Port, isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.NoSecurityGroups {
 		return accessLeak{cause: causeNoSecurityGroups, certain: true}
 	}
@@ -265,7 +266,7 @@ func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, ports []port
 			checked.Insert(filter)
 			for _, p := range lists.Pointers(ports) {
 				for _, number := range r.memberPortNumbers(p) {
-					flow := neutron.FlowTo(string(p.key.Transport), number, access.AnyAddress[family])
+					flow := neutron.FlowTo(string(p.Key.Transport), number, access.AnyAddress[family])
 					found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 				}
 			}

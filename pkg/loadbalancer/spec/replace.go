@@ -32,7 +32,7 @@ func requestDigest(value string) string {
 
 // HasOpenRequest reports whether the user's request to replace load balancer b has yet to be carried out.
 func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
-	request := requestDigest(intent.annotations.lookUpRawAnnotation(setting.Replace).Value)
+	request := requestDigest(intent.annotations.Text(setting.Replace, "").Value)
 	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
 }
 

@@ -13,6 +13,7 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/adoption"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
@@ -54,7 +55,9 @@ type resolver struct {
 // Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f facts.Facts) (tree.Desired, []problem.Notice, error) {
 	r := intent.withUpdatedManualSettings(f).withoutIPv6IfExposed(f).newResolver(f)
-	r.checkManualSettings()
+	valid, report := adoption.Validate(&r.config, r.manualSettings, r.exemptions)
+	r.manualSettings = valid
+	r.report.Add(report)
 	r.resolveBalancer()
 	r.warnAboutImmutableSettings()
 	r.checkVIPFamily()
@@ -71,7 +74,7 @@ func (intent Intent) Resolve(f facts.Facts) (tree.Desired, []problem.Notice, err
 	r.admitPorts()
 	r.desired.ClientLimit = r.describeClientLimit()
 	r.resolveListeners()
-	r.warnAboutManualSettings()
+	r.report.Add(adoption.Advise(r.manualSettings))
 	r.checkMemberSubnets()
 	r.warnAboutUnroutedPods()
 	r.resolveFloatingIP()
@@ -184,10 +187,10 @@ func (r *resolver) resolveVIPSecurityGroups() {
 		r.desired.Balancer.VIPSecurityGroupIDs = groups.Value
 	}
 	if len(groups.Value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
-		r.report.RejectUnsupported(r.caps, setting.VipGroups, groups.Key)
+		r.report.RejectUnsupported(r.caps, setting.VIPGroups, groups.Key)
 	}
 	if r.hasVIPSecurityGroups() && r.ranges.BlocksSomeClients(r.vipFamilies...) {
-		r.report.Reject(r.ranges.Key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+setting.VipGroups)
+		r.report.Reject(r.ranges.Key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+setting.VIPGroups)
 	}
 }
 

@@ -1,81 +1,37 @@
 package spec
 
 import (
-	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/setting"
-	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/adoption"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/restriction"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// restrictionAdvice tells users the alternative to an annotation that the restrict option of cloud.conf forbids.
-var restrictionAdvice = map[config.Restriction]string{
-	config.RestrictCertificates: "specify a Secret with tls-secrets",
-	config.RestrictCloudIDs:     "remove it, or choose a class of cloud.conf with the annotation class",
-}
-
-func notAllowedMessage(by config.Restriction) string {
-	return "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)"
-}
-
-// floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option of cloud.conf allows them on a
-// Service that already has a floating IP, because they do not affect that address.
-var floatingSubnetAnnotations = []string{setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
-
-// splitSettingValues splits a setting's value into items that can be compared with the values in the cloud.
-func splitSettingValues(name, value string) []settingValue {
-	items := []string{strings.TrimSpace(value)}
-	if name == setting.SniContainers || name == setting.VipGroups {
-		items = setting.SplitCommas(value)
-	}
-	return lists.Map(items, func(item string) settingValue {
-		if name == setting.TlsContainer || name == setting.SniContainers {
-			return settingValue{exemptCertificate, item}
-		}
-		id, _ := config.ParseUUID(item)
-		return settingValue{name, cmp.Or(id, item)}
-	})
-}
-
-// forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. This includes
-// items that the Service is allowed to keep because it already uses them (see the exemptions type).
-func forbiddenValues(conf *config.LoadBalancer, name, value string) []settingValue {
-	by := setting.ByName[name].Restriction()
-	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
-		return nil
-	}
-	return splitSettingValues(name, value)
-}
-
-// allows reports whether cloud.conf permits the value, or the Service already uses it.
-func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
-	return e.hasAll(forbiddenValues(conf, name, value))
-}
-
 // allForbiddenValues returns the values that the restrict option of cloud.conf forbids, from the Service's annotations
 // and from the values that are saved in its load-balancer-settings annotation.
-func (intent *Intent) allForbiddenValues() (all []settingValue) {
-	for key, value := range intent.annotations.rawValues {
-		all = append(all, forbiddenValues(&intent.config, setting.NameOf(key), value)...)
+func (intent *Intent) allForbiddenValues() (all []restriction.Value) {
+	for key, value := range intent.annotations.Values {
+		all = append(all, restriction.Forbidden(&intent.config, setting.NameOf(key), value)...)
 	}
 	for _, group := range intent.manualSettings.GroupByNameAndValue() {
-		all = append(all, forbiddenValues(&intent.config, group.Name, group.Value)...)
+		all = append(all, restriction.Forbidden(&intent.config, group.Name, group.Value)...)
 	}
 	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.vip.subnet.Value { // previousVIPSubnet may reuse this subnet
-		all = append(all, forbiddenValues(&intent.config, setting.SubnetID, previous)...)
+		all = append(all, restriction.Forbidden(&intent.config, setting.SubnetID, previous)...)
 	}
 	return all
 }
@@ -87,31 +43,21 @@ func (intent *Intent) allForbiddenValues() (all []settingValue) {
 // cannot affect the members.
 func (r *resolver) checkRestrictions() {
 	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
-		if ref := lists.First(l.Settings.Refs(), r.forbidsCertificate); ref != nil {
-			r.report.Reject("port "+l.Key().String(), *ref, notAllowedMessage(config.RestrictCertificates), restrictionAdvice[config.RestrictCertificates])
+		if found := r.exemptions.CheckCertificates(&r.config, l, r.facts.Certificates); len(found) > 0 {
+			r.report.Add(problem.Report{Problems: found})
 			l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 		}
 	}
 	ip := r.desired.FloatingIP
 	byClass := r.floating.subnets == subnetSelector{r.class.FloatingSubnetID, r.class.FloatingSubnet, r.class.FloatingSubnetTags}
-	if ip == nil || byClass || r.exemptions.hasFloatingIP && ip.Address == "" {
+	if ip == nil || byClass || r.exemptions.HasFloatingIP && ip.Address == "" {
 		return
 	}
-	for _, name := range floatingSubnetAnnotations {
-		if requested := r.annotations.text(name, ""); len(forbiddenValues(&r.config, name, requested.Value)) > 0 {
-			ip.BlockedReason = problem.Problem{Key: requested.Key, Value: requested.Value, Message: notAllowedMessage(config.RestrictCloudIDs), Advice: restrictionAdvice[config.RestrictCloudIDs]}.Error()
+	for _, name := range restriction.FloatingSubnetAnnotations {
+		if requested := r.annotations.Text(name, ""); len(restriction.Forbidden(&r.config, name, requested.Value)) > 0 {
+			ip.BlockedReason = restriction.Problem(config.RestrictCloudIDs, requested.Key, requested.Value).Error()
 		}
 	}
-}
-
-// forbidsCertificate reports whether the restrict option of cloud.conf forbids a certificate reference. Certificates
-// from the Service's Secrets and from cloud.conf are always allowed.
-func (r *resolver) forbidsCertificate(ref string) bool {
-	if ref == r.config.DefaultTLSContainerRef || tree.IsPendingRef(ref) {
-		return false
-	}
-	isOfSecret := func(c facts.Certificate) bool { return c.Ref == ref }
-	return !r.exemptions.allows(&r.config, setting.TlsContainer, ref) && !slices.ContainsFunc(slices.Collect(maps.Values(r.facts.Certificates)), isOfSecret)
 }
 
 // allowedEndpoints returns the Service's EndpointSlices. With restrict=members in cloud.conf, it omits endpoints whose
@@ -160,4 +106,30 @@ func clusterAddressMatcher(in Input) func(address string) bool {
 		within := func(bits int) bool { return known.Has(netip.PrefixFrom(address, bits).Masked()) }
 		return nodeAddresses[text] || err == nil && address.Zone() == "" && slices.ContainsFunc(lengths, within)
 	}
+}
+
+// ConditionExempt is the type of the Service condition that lists the values that the Service is allowed to keep only
+// because it already uses them. The message is a JSON array. A Service without such values does not have the condition.
+const ConditionExempt = restriction.ConditionType
+
+// Using returns a copy of the input that includes actual, the Service's existing cloud resources. Read then accepts the
+// values that these resources already use, even if the restrict option of cloud.conf forbids the values.
+func (in Input) Using(actual tree.Actual) Input {
+	in.actual = actual
+	return in
+}
+
+// HadAddress reports whether the status of a Service proves that the Service has used the address. It ignores the
+// LoadBalancerAddress annotation, which users can write.
+func HadAddress(service *v1.Service, address string) bool {
+	hasAddress := func(i v1.LoadBalancerIngress) bool { return i.IP != "" && ips.Canonical(i.IP) == address }
+	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, hasAddress) || restriction.Stored(service).Has(restriction.FloatingIP(address))
+}
+
+// Exemptions returns the ConditionExempt condition, or nil if it would be empty. The condition lists the values that
+// the Service is allowed to keep only because it already uses them. It also lists floatingIPs, the addresses that the
+// Service keeps despite restrict=addresses in cloud.conf.
+func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
+	rejected := slices.Concat(intent.allForbiddenValues(), adoption.InvalidValues(&intent.config, intent.manualSettings))
+	return intent.exemptions.Condition(rejected, floatingIPs)
 }

@@ -60,10 +60,10 @@ func (r *resolver) resolveSecurityGroup() {
 				sources = r.ipv4Restriction.clients
 			}
 			for _, port := range r.memberPortNumbers(&r.ports[i]) {
-				allow(p.key.Transport, port, sources)
+				allow(p.Key.Transport, port, sources)
 			}
-			if p.healthCheckNodePort != 0 {
-				allow(tree.TCP, p.healthCheckNodePort, subnets)
+			if p.HealthCheckNodePort != 0 {
+				allow(tree.TCP, p.HealthCheckNodePort, subnets)
 			}
 		}
 	}

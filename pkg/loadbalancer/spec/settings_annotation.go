@@ -2,13 +2,13 @@ package spec
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/adoption"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/spec/internal/source"
@@ -30,33 +30,13 @@ func (in Input) lastApplied() stored.Settings {
 	return stored.Parse(annotated).Merge(stored.Parse(in.Settings))
 }
 
-// storedAnnotationKey converts an annotation key to the key under which the load-balancer-settings annotation records
-// its value.
-func storedAnnotationKey(key string) stored.AnnotationKey {
-	return stored.ParseAnnotationKey(strings.TrimPrefix(key, setting.Prefix))
-}
-
-// wasAppliedAndNotInvalid reports whether the last reconcile applied the annotation, which means that its setting must
-// be reset if the user has removed it. It is false while the annotation has an invalid value.
-func (s annotationScope) wasAppliedAndNotInvalid(name string) bool {
-	return s.isInLastApplied(name) && s.keyOfInvalidAnnotation(name) == ""
-}
-
-func (s annotationScope) isInLastApplied(name string) bool {
-	has := func(portRef string) bool {
-		_, found := s.lastApplied.Annotation(stored.AnnotationKey{Port: portRef, Name: name})
-		return found
-	}
-	return has("") || slices.ContainsFunc(s.portRefs, has)
-}
-
 // settingsToRecord returns the entries of the load-balancer-settings annotation that do not depend on the cloud's
 // state.
 func (intent *Intent) settingsToRecord(annotations map[string]string) (all stored.Settings) {
 	resettable := map[stored.AnnotationKey]string{}
 	for key, text := range annotations {
-		if needsResetOnRemoval(setting.NameOf(key)) && text != "" {
-			resettable[storedAnnotationKey(key)] = text
+		if setting.NeedsResetOnRemoval(setting.NameOf(key)) && text != "" {
+			resettable[annotation.StoredKey(key)] = text
 		}
 	}
 	all.AddAnnotations(resettable)
@@ -134,7 +114,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		intent.manualSettings = nil
 	}
 	all.SetManualSettings(intent.namespacedName(), intent.manualSettings)
-	intent.recordNodePorts(&all)
+	all.NotedPorts = adoption.NotedPorts(intent.ports, intent.manualSettings)
 	all.SharedWith.Remove()
 	switch {
 	case actual.Balancer == nil:
@@ -194,4 +174,33 @@ func (intent Intent) SettingsAhead(actual tree.Actual) string {
 		return next.String()
 	}
 	return ""
+}
+
+// lastAppliedWithManualCIDRs returns the load-balancer-settings annotation to write before the listeners are changed.
+// It is a copy of lastApplied with two additions:
+//   - the allowed CIDRs that were set directly in Octavia
+//   - whether the controller is about to write allowed CIDRs itself
+//
+// It removes no entry: if the Service is invalid, the intent is incomplete, and can lack entries that are still needed.
+func (intent *Intent) lastAppliedWithManualCIDRs() stored.Settings {
+	next := intent.lastApplied
+	notes := next.ManualSettingsFor(intent.namespacedName())
+	if notes == nil {
+		return next
+	}
+	for port, allowed := range intent.manualSettings.AllowedCIDRsByPort() {
+		notes[stored.ManualSettingKey{Name: stored.SourceRanges, Port: port}] = allowed
+	}
+	next.SetManualSettings(intent.namespacedName(), notes)
+	if intent.applied.SourceRanges.HasValue() {
+		next.SourceRanges = intent.applied.SourceRanges
+	}
+	if intent.applied.GlobalIPv6.Is(stored.Confined) {
+		next.GlobalIPv6.Set(stored.Confined)
+	}
+	return next
+}
+
+func (intent *Intent) namespacedName() string {
+	return intent.service.Namespace + "/" + intent.service.Name
 }

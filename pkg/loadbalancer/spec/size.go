@@ -9,7 +9,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/pkg/loadbalancer/setting"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // These limits prevent one Service from exhausting the controller's memory. Each port has its own copy of the members,
@@ -21,7 +20,7 @@ const (
 )
 
 // listsCopiedPerPort are the list annotations, other than the source ranges, whose items are copied to every port.
-var listsCopiedPerPort = []string{setting.SniContainers, setting.TlsSecrets, setting.TlsVersions, setting.AlpnProtocols, setting.ListenerTags, setting.PoolTags}
+var listsCopiedPerPort = []string{setting.SNIContainers, setting.TLSSecrets, setting.TLSVersions, setting.ALPNProtocols, setting.ListenerTags, setting.PoolTags}
 
 // rejectOversized records that the Service exceeds a size limit. Resolve then computes only the members of its existing
 // ports.
@@ -51,8 +50,8 @@ func (r *reader) checkSize(in *Input) {
 	r.rejectOversized("merge ranges, or split it into several Services",
 		"%d ports with %d source ranges, certificates and tags each result in %d entries, and the limit is %d", ports, entries, ports*entries, maxListItems)
 	for _, name := range listsCopiedPerPort {
-		if items := setting.SplitCommas(r.rawValues[setting.Prefix+name]); len(items) > 0 {
-			r.rawValues[setting.Prefix+name] = items[0][:min(len(items[0]), setting.MaxTextLength)]
+		if items := setting.SplitCommas(r.Values[setting.Prefix+name]); len(items) > 0 {
+			r.Values[setting.Prefix+name] = items[0][:min(len(items[0]), setting.MaxTextLength)]
 		}
 	}
 }
@@ -61,7 +60,7 @@ func (r *reader) checkSize(in *Input) {
 func (r *reader) checkNodeMemberCount(intent *Intent) {
 	ports := 0
 	for i := range intent.ports {
-		if !intent.ports[i].usesPodMembers {
+		if !intent.ports[i].UsesPodMembers {
 			ports++
 		}
 	}
@@ -94,13 +93,13 @@ func countPodMembers(in *Input) (targets, members int) {
 func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {
-		entries = countItems(r.rawValues[setting.SourceRanges])
+		entries = countItems(r.Values[setting.SourceRanges])
 	}
 	for _, name := range listsCopiedPerPort {
-		entries += countItems(r.rawValues[setting.Prefix+name])
+		entries += countItems(r.Values[setting.Prefix+name])
 	}
 	longest := map[string]int{}
-	for _, group := range r.lastApplied.ManualSettingsFor(ServiceOf(service).String()).GroupByNameAndValue() {
+	for _, group := range r.LastApplied.ManualSettingsFor(ServiceOf(service).String()).GroupByNameAndValue() {
 		longest[group.Name] = max(longest[group.Name], countItems(group.Value)-1) // a single value does not count as a list
 	}
 	for _, items := range longest {
@@ -113,17 +112,4 @@ func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 // length divided by MaxTextLength, so that one huge item cannot evade the size limit.
 func countItems(list string) int {
 	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/setting.MaxTextLength)
-}
-
-// existingListenerWithNewMembers returns the desired listener for a port of a Service that exceeds a size limit: a copy
-// of the existing listener with updated members. It returns nil if the port has no listener.
-func (builder *listenerBuilder) existingListenerWithNewMembers(p *portIntent) *tree.Listener {
-	actual := builder.existing.ByKey[p.key]
-	if actual == nil {
-		return nil
-	}
-	l := &tree.Listener{Name: actual.Name, Tags: actual.Tags, Protocol: actual.Protocol, Port: actual.Port, Settings: actual.Settings}
-	p.useExistingProtocols(actual)
-	l.Pool = builder.buildPool(p)
-	return l
 }

@@ -9,7 +9,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -88,12 +90,12 @@ func attachedFloatingIPAddress(desired tree.Desired, actual tree.Actual) string 
 // termination, clients would get plain HTTP. In these cases, the entry prevents the bypass with IP mode Proxy or a
 // hostname, unless the Service specifies an IP mode.
 func (intent Intent) buildIngress(address string) v1.LoadBalancerIngress {
-	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.poolProtocol == tree.Proxy || p.poolProtocol == tree.ProxyV2 })
+	proxied := slices.ContainsFunc(intent.ports, func(p port.Port) bool { return p.PoolProtocol == tree.Proxy || p.PoolProtocol == tree.ProxyV2 })
 	if proxied && intent.config.EnableIngressHostname && intent.ipMode == "" {
 		return v1.LoadBalancerIngress{Hostname: dnsLabel(address) + "." + strings.TrimPrefix(intent.config.IngressHostnameSuffix, ".")}
 	}
 	mode := v1.LoadBalancerIPModeVIP
-	if intent.ipMode == "proxy" || (proxied || intent.terminatesTLS()) && intent.ipMode == "" {
+	if intent.ipMode == "proxy" || (proxied || port.AnyTerminatesTLS(intent.ports)) && intent.ipMode == "" {
 		mode = v1.LoadBalancerIPModeProxy
 	}
 	return v1.LoadBalancerIngress{IP: address, IPMode: &mode}
@@ -107,4 +109,24 @@ func dnsLabel(text string) string {
 		return text
 	}
 	return strings.ReplaceAll(address.StringExpanded(), ":", "-")
+}
+
+// withEffectiveProtocols returns a copy of the intent with the protocols and IP mode from which to build the Service's
+// status. They can differ from what the annotations request, for example if a protocol was set directly in Octavia.
+func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Actual) Intent {
+	intent = intent.withManualSettingsFromActual(actual)
+	intent.ports = slices.Clone(intent.ports)
+	needsProxy := false
+	for _, p := range lists.Pointers(intent.ports) {
+		l := desired.Balancer.Listener(p.Key)
+		if l != nil && l.Pool != nil && len(p.Secrets) == 0 {
+			p.ListenerProtocol = l.Protocol
+			p.PoolProtocol = l.Pool.Protocol
+		}
+		needsProxy = needsProxy || p.PoolProtocol.IsProxy() || len(p.Secrets) > 0
+	}
+	if intent.manualSettings.HasServiceWideValue(setting.IPMode) && !needsProxy {
+		intent.ipMode = "vip"
+	}
+	return intent
 }

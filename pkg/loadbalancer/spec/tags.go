@@ -9,6 +9,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -20,10 +21,10 @@ type tagsByAnnotation map[string][]string
 
 // readAddedTags parses the tagAnnotations. Commas and white space both separate tags, as in
 // kubernetes/cloud-provider-openstack.
-func (s annotationScope) readAddedTags() tagsByAnnotation {
+func readAddedTags(s annotation.Scope) tagsByAnnotation {
 	all := tagsByAnnotation{}
 	for _, name := range tagAnnotations {
-		all[name] = parseAnnotation(s, name, nil, parseTags).Value
+		all[name] = annotation.Parse(s, name, nil, parseTags).Value
 	}
 	return all
 }
@@ -70,7 +71,7 @@ func (a tagsByAnnotation) record(applied *stored.Settings) {
 // in desired. It returns nil while the annotation is invalid, and never returns a tag that identifies a Service or a
 // cluster.
 func (intent *Intent) tagsToRemove(name string, desired []string) []string {
-	if intent.annotations.invalid.has(name) {
+	if intent.annotations.Invalid.Has(name) {
 		return nil
 	}
 	return slices.DeleteFunc(storedTagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(desired, tag) || isOwnershipTag(tag) })

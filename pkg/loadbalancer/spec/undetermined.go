@@ -22,7 +22,7 @@ func MembersUndetermined(in Input, err error) bool {
 // RangesUndetermined reports whether an error of Read or Resolve makes it impossible to tell which sources are allowed
 // to reach the Service and its members.
 func RangesUndetermined(err error) bool {
-	keys := []string{setting.SourceRanges, source.Field, setting.MemberSubnetID, setting.Prefix + setting.MemberSubnetID, setting.Prefix + setting.PromRanges, setting.Prefix + setting.VipGroups}
+	keys := []string{setting.SourceRanges, source.Field, setting.MemberSubnetID, setting.Prefix + setting.MemberSubnetID, setting.Prefix + setting.PromRanges, setting.Prefix + setting.VIPGroups}
 	return slices.ContainsFunc(problem.In(err), func(p problem.Problem) bool {
 		return p.Ranges == problem.RangesUnknown || p.Ranges == problem.RangesDependOnKey && slices.Contains(keys, p.Key)
 	})

@@ -3,7 +3,6 @@ package spec
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,31 +13,15 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// These limits keep a Service with thousands of unknown annotations from getting as many events.
-const (
-	maxReportedKeys      = 10
-	maxKeysPerProtection = 3
-)
-
-// checkPortAnnotations rejects per-port annotations with an unknown name, and reports those for an unknown port.
-func (r *reader) checkPortAnnotations(service *v1.Service, intent *Intent) {
-	maxProblems, maxNotices := len(r.Problems)+maxReportedKeys, len(intent.report.Notices)+maxReportedKeys
-	for _, key := range slices.Sorted(maps.Keys(service.Annotations)) {
-		if portRef, name, ok := setting.SplitPortKey(key); ok && len(r.Problems) < maxProblems {
-			r.checkPortRef(intent, key, portRef)
-			if !setting.ByName[name].PerPort {
-				advice := suggestAnnotation(name, func(a setting.Annotation) bool { return a.PerPort })
-				r.rejectWholeService(key, service.Annotations[key], "is not a per-port annotation", advice)
-			}
-		}
-	}
-	intent.report.Notices = intent.report.Notices[:min(len(intent.report.Notices), maxNotices)]
-}
+// maxKeysPerProtection keeps a Service with thousands of unknown annotations from getting as many events.
+const maxKeysPerProtection = 3
 
 // checkUnknownAnnotations reports the Service-wide annotations that have no effect. Such a key causes only a warning,
 // because other programs might use the same prefix, unless it may request a protection that the Service does not have.
@@ -71,13 +54,13 @@ func (intent *Intent) warnAboutUnknownAnnotations(keeping, others []unknownAnnot
 	for i, a := range slices.Concat(keeping, others) {
 		name, hasPrefix := strings.CutPrefix(a.key, setting.Prefix)
 		switch {
-		case i == maxReportedKeys:
+		case i == annotation.MaxReportedKeys:
 			intent.report.Warn(problem.UnknownAnnotation, "%d more annotations are unknown and have no effect", len(keeping)+len(others)-i)
 			return
 		case i < len(keeping):
 			intent.report.Warn(problem.UnknownAnnotation, "annotation %s is unknown; it may mean %s, so the floating IP is kept when the Service is deleted; correct it, or remove it", a.key, a.intended)
 		case a.intended == "" && !hasPrefix, hasPrefix && exactKeyForName(name) == "":
-			intent.report.Warn(problem.UnknownAnnotation, "annotation %s is unknown and has no effect; %s", a.key, suggestAnnotation(name, func(a setting.Annotation) bool { return !a.FullKey && !a.OnlyPort }))
+			intent.report.Warn(problem.UnknownAnnotation, "annotation %s is unknown and has no effect; %s", a.key, annotation.Suggest(name, func(a setting.Annotation) bool { return !a.FullKey && !a.OnlyPort }))
 		default:
 			intent.report.Warn(problem.UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", a.key, a.intended)
 		}
@@ -106,14 +89,6 @@ func (a unknownAnnotation) problem() problem.Problem {
 
 func (a unknownAnnotation) warning() problem.Notice {
 	return problem.Notice{Reason: problem.UnknownAnnotation, Message: fmt.Sprintf("annotation %s %s, so no new port is opened; %s", a.key, a.problem().Message, a.advice)}
-}
-
-func suggestAnnotation(name string, applies func(setting.Annotation) bool) string {
-	names := lists.Map(lists.Filter(setting.Annotations, applies), func(a setting.Annotation) string { return a.Name })
-	if near := config.Nearest(name, names); near != "" {
-		return "did you mean " + near + "?"
-	}
-	return adviceNoReplacement
 }
 
 // ignoredConfigKeys returns the keys of cloud.conf without effect that may request a protection for the Service. A key in
@@ -154,20 +129,21 @@ func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, m
 		intent.report.Advise(warning.Reason, "%s %s, so the Service stays internal; %s", found.Key, found.Message, found.Advice)
 	case slices.ContainsFunc(append([]string{string(config.SourceRanges), string(config.TLS)}, tlsSecuritySettings...), lost):
 		found.Ranges = problem.RangesUnknown
-		r.Problems, r.blockingKeys = append(r.Problems, found), append(r.blockingKeys, found.Key)
+		r.Problems = append(r.Problems, found)
+		r.Block(found.Key)
 	default:
 		intent.addMissingProtection(missingProtection{problem: found, warning: warning, unknownKey: true})
 	}
 }
 
 // liftsProtection reports whether the port now restricts its clients or terminates TLS, and would no longer do so.
-func (r *resolver) liftsProtection(p *portIntent) bool {
+func (r *resolver) liftsProtection(p *port.Port) bool {
 	l := r.ownListener(p)
 	if l == nil {
 		return false
 	}
-	_, manualTLS := r.manualSettings.ValueForPort(p.key, setting.TlsContainer)
-	if l.Protocol == tree.TerminatedHTTPS && p.listenerProtocol != tree.TerminatedHTTPS && !manualTLS {
+	_, manualTLS := r.manualSettings.ValueForPort(p.Key, setting.TLSContainer)
+	if l.Protocol == tree.TerminatedHTTPS && p.ListenerProtocol != tree.TerminatedHTTPS && !manualTLS {
 		return true
 	}
 	clients := r.currentClients(p)
@@ -191,7 +167,7 @@ func (r *resolver) checkInternalRequest() {
 // withholdFloatingIP keeps a Service from getting its first floating IP while an unknown key may mean that it is internal.
 // A Service that has published a floating IP gets another one if it loses that.
 func (r *resolver) withholdFloatingIP() {
-	if !r.mayBeMeantInternal || r.desired.FloatingIP == nil || r.exemptions.hasFloatingIP {
+	if !r.mayBeMeantInternal || r.desired.FloatingIP == nil || r.exemptions.HasFloatingIP {
 		return
 	}
 	last, b := r.lastAddress, r.facts.Balancer
@@ -223,7 +199,7 @@ func (intent *Intent) hasProtection(protection config.Protection) bool {
 	case config.SourceRanges:
 		return intent.hasSourceRanges
 	case config.TLS:
-		return intent.terminatesTLS()
+		return port.AnyTerminatesTLS(intent.ports)
 	default:
 		return false
 	}
@@ -237,8 +213,8 @@ func (intent *Intent) protections() (names []string) {
 		}
 	}
 	for _, name := range tlsSecuritySettings {
-		if slices.ContainsFunc(intent.ports, func(p portIntent) bool {
-			return p.requestedBy[name] != "" || p.hasInvalidAnnotation(name) && intent.hadProtection(name)
+		if slices.ContainsFunc(intent.ports, func(p port.Port) bool {
+			return p.Requests(name) || p.Annotations.IsInvalid(name) && intent.hadProtection(name)
 		}) {
 			names = append(names, name)
 		}
@@ -256,7 +232,7 @@ func (intent *Intent) recordProtections(applied *stored.Settings) {
 		applied.Protections.Set(stored.ListOf(names))
 	}
 	hasIgnoredKey := slices.ContainsFunc(intent.config.IgnoredProtections, func(key config.IgnoredProtection) bool { return key.Meant == config.Internal })
-	if hasIgnoredKey && intent.annotations.boolean(setting.InternalLB, false).Value {
+	if hasIgnoredKey && intent.annotations.Bool(setting.InternalLB, false).Value {
 		applied.InternalBy.Set(stored.ByAnnotation)
 	}
 }

@@ -72,7 +72,7 @@ func (r *resolver) warnAboutUnroutedPods() {
 	}
 	var families []v1.IPFamily
 	for _, p := range lists.Pointers(r.ports) {
-		if p.usesPodMembers {
+		if p.UsesPodMembers {
 			families = append(families, r.memberFamilies(p)...)
 		}
 	}

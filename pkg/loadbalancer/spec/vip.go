@@ -9,6 +9,7 @@ import (
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 )
 
@@ -30,12 +31,12 @@ type vipIntent struct {
 
 // readVIPIntent reads the network settings of the VIP and the members. Annotations override the class, which overrides
 // cloud.conf. For an external Service, however, the VIP subnet and network of the class override the annotations.
-func (s annotationScope) readVIPIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
+func readVIPIntent(s annotation.Scope, conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
 	v := vipIntent{
-		subnet:           s.uuid(setting.SubnetID, cmp.Or(class.SubnetID, conf.SubnetID)),
-		network:          s.uuid(setting.NetworkID, cmp.Or(class.NetworkID, conf.NetworkID)),
-		port:             s.uuid(setting.PortID, ""),
-		additionalSubnet: s.uuid(setting.AdditionalSubnetID, ""),
+		subnet:           s.UUID(setting.SubnetID, cmp.Or(class.SubnetID, conf.SubnetID)),
+		network:          s.UUID(setting.NetworkID, cmp.Or(class.NetworkID, conf.NetworkID)),
+		port:             s.UUID(setting.PortID, ""),
+		additionalSubnet: s.UUID(setting.AdditionalSubnetID, ""),
 		addresses:        map[v1.IPFamily]setting.Value[string]{},
 		placedByClass:    class.SubnetID != "" || class.NetworkID != "",
 	}
@@ -45,7 +46,7 @@ func (s annotationScope) readVIPIntent(conf config.LoadBalancer, class *config.L
 	if external && class.NetworkID != "" {
 		v.network = setting.Value[string]{Value: class.NetworkID}
 	}
-	v.memberSubnetSetting = s.uuid(setting.MemberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
+	v.memberSubnetSetting = s.UUID(setting.MemberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
 	v.memberSubnet = cmp.Or(v.memberSubnetSetting.Value, conf.SubnetID)
 	return v
 }
@@ -54,7 +55,7 @@ func (s annotationScope) readVIPIntent(conf config.LoadBalancer, class *config.L
 // intent. The IPv4 address of an external Service is its floating IP, and all other addresses are VIPs.
 func (r *reader) readRequestedAddresses(service *v1.Service, intent *Intent) {
 	key, texts := "spec.loadBalancerIP", setting.SplitCommas(service.Spec.LoadBalancerIP)
-	if annotated := r.serviceScope().text(setting.BalancerIP, ""); annotated.Value != "" {
+	if annotated := r.Scope().Text(setting.BalancerIP, ""); annotated.Value != "" {
 		key, texts = annotated.Key, setting.SplitCommas(annotated.Value)
 	}
 	seen := map[v1.IPFamily]bool{}

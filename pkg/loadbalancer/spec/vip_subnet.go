@@ -10,6 +10,7 @@ import (
 	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -81,7 +82,7 @@ func (r *resolver) previousVIPSubnet() *neutron.Subnet {
 		if !s.Contains(r.publishedAddresses[r.families[0]]) || r.facts.IsExternalSubnet(s.ID) {
 			return false
 		}
-		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.allows(&r.config, setting.SubnetID, s.ID) || r.subnetHasNodeAddress(s)
+		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.Allow(&r.config, setting.SubnetID, s.ID) || r.subnetHasNodeAddress(s)
 	})
 	if len(found) != 1 || found[0].ID == r.vip.subnet.Value {
 		return nil
@@ -97,7 +98,7 @@ func (r *resolver) subnetHasNodeAddress(s neutron.Subnet) bool {
 // That requires TCP ports and a provider that proxies connections, which ovn does not. The members must also be nodes:
 // an amphora needs an address in the members' family, and pods have no Neutron subnet in which it could get one.
 func (r *resolver) canForwardAcrossIPFamilies() bool {
-	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.key.Transport != tree.TCP || p.usesPodMembers })
+	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p port.Port) bool { return p.Key.Transport != tree.TCP || p.UsesPodMembers })
 }
 
 // wantsVIPOfFamily reports whether the Service should get a VIP of an IP family that spec.ipFamilies does not

@@ -31,6 +31,12 @@ func (p Protocol) Transport() Protocol {
 	return TCP
 }
 
+// ParsesHTTP reports whether a listener with the protocol parses HTTP requests.
+func (p Protocol) ParsesHTTP() bool { return p == HTTP || p == TerminatedHTTPS }
+
+// IsProxy reports whether a pool with the protocol sends the PROXY protocol.
+func (p Protocol) IsProxy() bool { return p == Proxy || p == ProxyV2 }
+
 // Key identifies a listener within a load balancer. Octavia allows one listener per layer-4 protocol and port.
 type Key struct {
 	Transport Protocol // TCP, UDP or SCTP
@@ -69,6 +75,9 @@ type Listener struct {
 // Key identifies the listener within its load balancer.
 func (l *Listener) Key() Key { return Key{Transport: l.Protocol.Transport(), Port: l.Port} }
 
+// TerminatesTLS reports whether the listener, which may be nil, terminates TLS.
+func (l *Listener) TerminatesTLS() bool { return l != nil && l.Protocol == TerminatedHTTPS }
+
 // ListenerSettings holds the mutable settings of a listener. A field is nil if the controller leaves the setting
 // unchanged, or if the API version or provider does not support it.
 type ListenerSettings struct {
@@ -79,8 +88,6 @@ type ListenerSettings struct {
 	TimeoutClientData, TimeoutMemberConnect, TimeoutMemberData, TimeoutTCPInspect *int
 	// AllowedCIDRs are canonical and sorted (API 2.12).
 	AllowedCIDRs []string
-	// InsertHeaders has entries such as "X-Forwarded-For": "true". It applies only to HTTP and TERMINATED_HTTPS.
-	InsertHeaders map[string]string
 	// The TLS settings apply only to TERMINATED_HTTPS. The references are Barbican URLs.
 	DefaultTLSContainerRef *string
 	SNIContainerRefs       []string // sorted
@@ -88,6 +95,8 @@ type ListenerSettings struct {
 	TLSCiphers             *string  // OpenSSL list (API 2.15)
 	ALPNProtocols          []string // in order of preference (API 2.20)
 	HSTS                   *HSTS    // API 2.27
+	// InsertHeaders has entries such as "X-Forwarded-For": "true". It applies only to HTTP and TERMINATED_HTTPS.
+	InsertHeaders map[string]string
 }
 
 // HSTS is HTTP Strict Transport Security. MaxAge is in seconds; 0 turns it off.

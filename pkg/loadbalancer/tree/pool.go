@@ -35,6 +35,14 @@ type Pool struct {
 	Provisioning Provisioning
 }
 
+// MonitorPort returns the monitor port of the first member, or nil.
+func (p *Pool) MonitorPort() *int {
+	if len(p.Members) == 0 {
+		return nil
+	}
+	return p.Members[0].MonitorPort
+}
+
 // PoolSettings holds the mutable settings of a pool.
 type PoolSettings struct {
 	AdminUp *bool

@@ -54,22 +54,23 @@ const xenaMinorVersion = 24
 // always and never stand in for a minor API version in a Feature: every version supports the feature, or none does.
 const always, never = 0, -1
 
-// These features can be passed to Capabilities.Has. The API versions are from octavia/api/root_controller.py.
+// Since returns a feature that API version 2.minor introduced, and that the ovn provider lacks.
+func Since(minor int) Feature { return Feature{since: minor, ovnSince: never} }
+
+// Requirements returns the minor API version that introduced the feature, and whether the ovn provider can support it.
+func (f Feature) Requirements() (minor int, withOVN bool) { return f.since, f.ovnSince != never }
+
+// These features can be passed to Capabilities.Has. The API versions are from octavia/api/root_controller.py. The rows
+// of package setting declare their own.
 var (
-	Timeouts            = Feature{since: 1, ovnSince: never} // listener timeouts
-	Tags                = Feature{since: 5, ovnSince: 5}     // tags on all Octavia resources
+	Tags                = Feature{since: 5, ovnSince: 5} // tags on all Octavia resources
 	Flavors             = Feature{since: 6, ovnSince: never}
-	MemberTLS           = Feature{since: 8, ovnSince: never} // pools speak TLS to their members
 	AllowedCIDRs        = Feature{since: 12, ovnSince: never}
 	AvailabilityZones   = Feature{since: 14, ovnSince: never}
-	TLSCiphers          = Feature{since: 15, ovnSince: never}
 	UDPWithHTTPMonitor  = Feature{since: 16, ovnSince: never} // HTTP or TCP health monitors on a UDP pool
-	TLSVersions         = Feature{since: 17, ovnSince: never}
-	ALPN                = Feature{since: 20, ovnSince: never}
 	ProxyV2Pools        = Feature{since: 22, ovnSince: never}
 	SCTPListeners       = Feature{since: 23, ovnSince: 23}
 	PrometheusListeners = Feature{since: 25, ovnSince: never}
-	HSTSHeader          = Feature{since: 27, ovnSince: never}
 	VIPSecurityGroups   = Feature{since: 29, ovnSince: never}
 	Layer7              = Feature{since: always, ovnSince: never} // HTTP, TERMINATED_HTTPS, PROXY, insert_headers
 	MonitorPort         = Feature{since: always, ovnSince: never} // a member is monitored on another port

@@ -23,8 +23,8 @@ type ManualSettingKey struct {
 }
 
 // These are values of ManualSettingKey.Name. Each records how a load balancer was configured at the takeover, that is,
-// when this controller began to manage it. The other valid names are those of annotations, and of the entries of
-// portSettings in package spec.
+// when this controller began to manage it. The other valid names are those of annotations, and of the other
+// rows of package setting.
 const (
 	// SourceRanges holds a listener's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
 	SourceRanges = "source-ranges"

@@ -1,0 +1,83 @@
+// Package restriction answers which values the restrict option of cloud.conf forbids, and which of them a Service may keep
+// because its load balancer already uses them.
+package restriction
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Value is one value of a setting, such as one subnet ID. Name is an annotation name, "certificate" or "floating-ip".
+type Value struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
+
+// certificate is the Value.Name of all certificates, whichever annotation refers to them.
+const certificate = "certificate"
+
+// FloatingIP returns the Value of an address that restrict=addresses forbids.
+func FloatingIP(address string) Value { return Value{"floating-ip", address} }
+
+// Split splits a setting's value into items that can be compared with the values in the cloud.
+func Split(name, value string) []Value {
+	a, items := setting.ByName[name], []string{strings.TrimSpace(value)}
+	if a.Kind == setting.UUIDs || a.Kind == setting.List && a.Certificate {
+		items = setting.SplitCommas(value)
+	}
+	return lists.Map(items, func(item string) Value {
+		if a.Certificate {
+			return Value{certificate, item}
+		}
+		id, _ := config.ParseUUID(item)
+		return Value{name, cmp.Or(id, item)}
+	})
+}
+
+// Forbidden returns the items of a setting's value that cloud.conf forbids, including those that are exempt.
+func Forbidden(conf *config.LoadBalancer, name, value string) []Value {
+	by := setting.ByName[name].Restriction()
+	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
+		return nil
+	}
+	return Split(name, value)
+}
+
+// advice tells users the alternative to an annotation that cloud.conf forbids.
+var advice = map[config.Restriction]string{
+	config.RestrictCertificates: "specify a Secret with tls-secrets",
+	config.RestrictCloudIDs:     "remove it, or choose a class of cloud.conf with the annotation class",
+}
+
+// Problem returns the problem with a value that a restriction forbids.
+func Problem(by config.Restriction, key, value string) problem.Problem {
+	return problem.Problem{Key: key, Value: value, Message: "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)", Advice: advice[by]}
+}
+
+// FloatingSubnetAnnotations select the subnet of a new floating IP. They are allowed on a Service that already has a
+// floating IP, because they do not affect that address.
+var FloatingSubnetAnnotations = []string{setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
+
+// CheckCertificates returns a problem for a desired listener that has a forbidden certificate. The certificate in
+// cloud.conf and those in ofSecrets, which come from the Service's Secrets, are always allowed.
+func (e Exemptions) CheckCertificates(conf *config.LoadBalancer, l *tree.Listener, ofSecrets map[string]facts.Certificate) (found problem.Problems) {
+	ref := lists.First(l.Settings.Refs(), func(ref string) bool {
+		if ref == conf.DefaultTLSContainerRef || tree.IsPendingRef(ref) || e.Allow(conf, setting.TLSContainer, ref) {
+			return false
+		}
+		return !slices.ContainsFunc(slices.Collect(maps.Values(ofSecrets)), func(c facts.Certificate) bool { return c.Ref == ref })
+	})
+	if ref != nil {
+		found = append(found, Problem(config.RestrictCertificates, "port "+l.Key().String(), *ref))
+	}
+	return found
+}
