@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/adoption"
@@ -31,7 +32,7 @@ func (intent *Intent) owner() existing.Owner {
 func (intent *Intent) adoptionRequest() *adoption.Request {
 	return &adoption.Request{
 		Service: intent.service, Ports: intent.ports, Config: &intent.config, Class: intent.class,
-		Internal: intent.internal, HasSourceRanges: intent.hasSourceRanges, IPMode: intent.ipMode,
+		Internal: intent.address.Internal, HasSourceRanges: intent.clients.HasSourceRanges, IPMode: intent.ipMode,
 		WhitespaceIgnoredKeys: intent.whitespaceIgnoredKeys, LastApplied: &intent.lastApplied,
 	}
 }
@@ -44,24 +45,16 @@ func (intent Intent) withUpdatedManualSettings(f facts.Facts) Intent {
 	if upToDate || intent.oversized {
 		return intent
 	}
-	r := intent.newResolver(facts.Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed})
-	if f.Balancer != nil {
-		r.resolveBalancer()
-	}
-	own := existing.Find(r.owner(), r.facts, &r.lastApplied)
-	b := &adoption.Balancer{
-		Listeners: intent.listenerInput(r.caps, r.facts, &own), VIPFamilies: r.vipFamilies, Exposed: f.Exposed,
-		ListenersCanRestrictClients: r.listenersCanRestrictClients(), ManagedGroupEnforcesRanges: r.managedGroupEnforcesRanges(),
-	}
+	b := intent.inputs(facts.Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed}).adoption()
 	if adopts {
 		b.PublishedIPMode = intent.publishedIPMode()
-		b.LacksFloatingIP = intent.families[0] == v1.IPv6Protocol && f.Balancer.HasVIP(intent.publishedAddresses[v1.IPv4Protocol])
+		b.LacksFloatingIP = intent.address.Families[0] == v1.IPv6Protocol && f.Balancer.HasVIP(intent.publishedAddresses[v1.IPv4Protocol])
 		intent.manualSettings = adoption.Capture(intent.adoptionRequest(), b)
 	} else {
 		intent.manualSettings = adoption.Refresh(intent.adoptionRequest(), b, intent.manualSettings)
 	}
 	intent.manualSettingsCurrent = true
-	if setsRanges := intent.hasSourceRanges || f.Exposed; setsRanges {
+	if setsRanges := intent.clients.HasSourceRanges || f.Exposed; setsRanges {
 		intent.applied.SourceRanges.Set(stored.Named)
 	}
 	intent.adopting = intent.adopting || adopts
@@ -102,4 +95,10 @@ func NotedClients(service *v1.Service, port tree.Key) []string {
 		return setting.SplitCommas(allowed)
 	}
 	return nil
+}
+
+// ListenersOfOthers returns the listeners of b that do not belong to the Service.
+func (intent Intent) ListenersOfOthers(b *tree.Balancer) []tree.Listener {
+	o := intent.owner()
+	return lists.Filter(b.Listeners, func(l tree.Listener) bool { return !o.Owns(l.Tags, l.Name, l.Pool) })
 }

@@ -19,10 +19,10 @@ import (
 // cloud-provider-openstack ignores the field once the VIP has a floating IP, and applying it now would change the address
 // that clients use. The field takes effect again when its value changes or the Service loses its floating IP.
 func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
-	requested, current := intent.floating.address, intent.currentFloatingIP(actual)
+	requested, current := intent.address.Floating.Address, intent.currentFloatingIP(actual)
 	differs := intent.requestsAddressInSpec() && current != nil && current.Address != requested.Value
 	if differs && intent.addressRequestPredatesAdoption(actual, current) {
-		intent.floating.address = setting.Value[string]{}
+		intent.address.Floating.Address = setting.Value[string]{}
 		intent.applied.IgnoredAddress.Set(requested.Value)
 		intent.report.Notices = slices.Clone(intent.report.Notices)
 		intent.report.Warn(problem.SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or see docs/how-to/move-to-underlay.md#addresses-after-a-migration to switch addresses",
@@ -36,12 +36,12 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 // requestsAddressInSpec reports whether the Service requests its floating IP in spec.loadBalancerIP rather than in the
 // load-balancer-ip annotation.
 func (intent *Intent) requestsAddressInSpec() bool {
-	return intent.floating.address.Value != "" && intent.floating.address.Key != setting.Prefix+setting.BalancerIP
+	return intent.address.Floating.Address.Value != "" && intent.address.Floating.Address.Key != setting.Prefix+setting.BalancerIP
 }
 
 // addressRequestWasIgnored reports whether the last reconcile ignored the current value of spec.loadBalancerIP.
 func (intent *Intent) addressRequestWasIgnored() bool {
-	return intent.requestsAddressInSpec() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.Value)
+	return intent.requestsAddressInSpec() && intent.lastApplied.IgnoredAddress.Is(intent.address.Floating.Address.Value)
 }
 
 // addressRequestPredatesAdoption reports whether spec.loadBalancerIP is unchanged since another controller managed the
@@ -75,7 +75,7 @@ func (intent *Intent) currentFloatingIP(actual tree.Actual) *tree.FloatingIP {
 func (intent Intent) StaysPrivate(actual tree.Actual) *problem.Notice {
 	b := actual.Balancer
 	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.HasServiceWideValue(stored.WithoutFloatingIP)
-	if !adoptedWithoutFloatingIP || intent.floating.address.Key == setting.Prefix+setting.BalancerIP {
+	if !adoptedWithoutFloatingIP || intent.address.Floating.Address.Key == setting.Prefix+setting.BalancerIP {
 		return nil
 	}
 	if !b.HasVIP(intent.publishedAddresses[v1.IPv4Protocol]) || slices.ContainsFunc(actual.FloatingIPs, b.Behind) {

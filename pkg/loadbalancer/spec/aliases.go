@@ -13,6 +13,10 @@ import (
 type (
 	// Facts is the cloud state that Resolve depends on.
 	Facts = facts.Facts
+	// Needs says which lists in Facts are required to resolve an Intent.
+	Needs = facts.Needs
+	// Checks says which optional parts of Facts the caller should read so that Resolve can validate a Service.
+	Checks = facts.Checks
 	// Gateways lists the external networks that a subnet's routers connect to.
 	Gateways = facts.Gateways
 	// Certificate is the result of storing a TLS Secret in Barbican for use by listeners.

@@ -62,19 +62,19 @@ func ClaimOf(in Input) Claim {
 	published := ShownAddresses(in.Service)
 	c := Claim{
 		Valid:      err == nil,
-		Internal:   intent.internal,
+		Internal:   intent.address.Internal,
 		Undecided:  intent.mayBeMeantInternal && !intent.lastApplied.Exists(),
-		FloatingIP: intent.floating.address.Value,
-		VIP:        intent.vip.addresses[v1.IPv4Protocol].Value,
-		VIP6:       intent.vip.addresses[v1.IPv6Protocol].Value,
-		PortID:     intent.vip.port.Value,
+		FloatingIP: intent.address.Floating.Address.Value,
+		VIP:        intent.address.VIP.Addresses[v1.IPv4Protocol].Value,
+		VIP6:       intent.address.VIP.Addresses[v1.IPv6Protocol].Value,
+		PortID:     intent.address.VIP.Port.Value,
 		Ignored:    intent.addressRequestWasIgnored(),
 		Shown:      cmp.Or(published...),
 		SharedWith: intent.lastApplied.SharedWith.Value(),
 		Replaces:   intent.lastApplied.Replaces.Value(),
 	}
 	lackedProtection := intent.lastApplied.AdmittedPorts.HasValue() && intent.lastApplied.LimitedBy.Is(stored.ByNodes)
-	c.Unenforced = intent.hasSourceRanges && lackedProtection && !in.Config.AllowUnenforcedRanges
+	c.Unenforced = intent.clients.HasSourceRanges && lackedProtection && !in.Config.AllowUnenforcedRanges
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // without a status, the annotations may be copied from another Service
 		recorded := in.Service.Annotations[setting.LoadBalancerAddress]
 		c.HadPortID = cmp.Or(intent.lastApplied.PortID.Value(), intent.lastApplied.SharedPortID.Value())

@@ -10,7 +10,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
-	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
@@ -18,14 +17,17 @@ import (
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/address"
 	"underlay/pkg/loadbalancer/spec/internal/adoption"
 	"underlay/pkg/loadbalancer/spec/internal/annotation"
+	"underlay/pkg/loadbalancer/spec/internal/clients"
 	"underlay/pkg/loadbalancer/spec/internal/existing"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/members"
+	"underlay/pkg/loadbalancer/spec/internal/nodes"
 	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/spec/internal/restriction"
-	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -51,37 +53,41 @@ type Input struct {
 	actual tree.Actual
 }
 
+// AsNewService returns a copy of the input in which the Service has just been created from its manifest. shared is true
+// if the Service uses the load balancer of another Service, so that its manifest has the load-balancer-id annotation.
+func (in Input) AsNewService(shared bool) Input {
+	in.Service, in.Settings, in.actual = in.Service.DeepCopy(), "", tree.Actual{}
+	in.Service.Status = v1.ServiceStatus{}
+	delete(in.Service.Annotations, setting.LoadBalancerAddress)
+	delete(in.Service.Annotations, setting.LoadBalancerSettings)
+	if !shared {
+		delete(in.Service.Annotations, setting.LoadBalancerID)
+	}
+	return in
+}
+
 // Intent holds the parsed settings of a Service, as far as they can be determined without reading the cloud.
 type Intent struct {
-	cluster      owner.Cluster
-	service      owner.Service
-	config       config.LoadBalancer
-	clusterCIDRs []netip.Prefix
-	podRoutes    bool
+	cluster owner.Cluster
+	service owner.Service
+	config  config.LoadBalancer
 
-	internal, keepFloatingIP bool
+	// address, members and clients are what the parts of the same name need from the Service, and nodes are its nodes.
+	address address.Request
+	members members.Request
+	clients clients.Request
+	nodes   nodes.List
+
+	keepFloatingIP bool
 	// staysInternal is true if the Service is internal only because of an unknown key. See Input.wasInternal.
 	staysInternal bool
 	// mayBeMeantInternal is true if an unknown key may mean that the Service is internal.
 	mayBeMeantInternal bool
-	// internalRequest is set if an unknown annotation may mean that, and only internal-lb makes the Service internal.
-	internalRequest *missingProtection
 	// lastAddress is the address that the Service published last, preferably for IPv4, even if it has lost it since.
 	lastAddress string
 	// pinnedAddress is the requested IPv4 address, which must not be released. See PinnedAddress.
 	pinnedAddress string
-	// families lists the Service's IP families, the preferred family first. It is never empty.
-	families []v1.IPFamily
-	// prefersDualStack is true if ipFamilyPolicy is PreferDualStack, so that the second family is optional.
-	prefersDualStack bool
-	// hasSourceRanges is true if the Service specifies source ranges.
-	//
-	// internalBehindFloatingIP is true if the method Confined has restricted an internal Service to internal clients
-	// because its load balancer has a floating IP.
-	hasSourceRanges, internalBehindFloatingIP bool
-	// ipv6InternetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
-	ipv6InternetRanges string
-	hostname           string
+	hostname      string
 	// hasIngress is true if the Service has a load balancer ingress in its status.
 	hasIngress bool
 	// publishedAddresses holds the address that the Service's status publishes for each IP family.
@@ -96,31 +102,10 @@ type Intent struct {
 
 	creation   creationIntent
 	addedTags  tagsByAnnotation
-	vip        vipIntent
-	floating   floatingIntent
-	ranges     source.Ranges
 	ports      []port.Port
 	prometheus prometheusIntent
-	// pods holds the pods of each port whose members are pods, by the port's name.
-	pods map[string][]pod
 	// poolKeys maps the generated pool name of each Service port to that port.
 	poolKeys map[string]tree.Key
-	// memberLimit is the number of usable nodes at which the pools are full, or noMemberLimit.
-	// configuredMemberLimit is the limit that applies with externalTrafficPolicy=Cluster.
-	memberLimit, configuredMemberLimit int
-	// nodes are the nodes that can be members. allNodes also has the nodes that the node selector does not match, and
-	// is used to find the cluster's subnets.
-	nodes, allNodes []node
-	// noNodesReason tells the user why no node qualifies as a member. It is set only if nodes is empty.
-	noNodesReason string
-	// anyNodeInitialized is true if any node is initialized, even one that is excluded from load balancers. It is set
-	// only if nodes is empty.
-	anyNodeInitialized bool
-	// anyNodePublic is true if cloud.conf sets internal-lb and any node has a public IPv4 address, even one that is
-	// excluded from load balancers.
-	anyNodePublic bool
-	// unroutedPods lists the pods whose address is not routed to their node, whether or not they become members.
-	unroutedPods []unroutedPod
 	// lastApplied and applied are the load-balancer-settings annotation before and after this reconcile.
 	lastApplied, applied stored.Settings
 	// manualSettings are values that an operator set directly in Octavia, and that the controller must preserve.
@@ -138,10 +123,7 @@ type Intent struct {
 	// oversized is true if the Service exceeds a size limit. See checkSize.
 	oversized bool
 
-	// missingProtections lists the protections that cannot be provided. See admitPorts.
-	missingProtections []missingProtection
-
-	// report has the notices of Read. Its problems are those of Resolve.
+	// report has the notices of Read.
 	report problem.Report
 }
 
@@ -151,9 +133,9 @@ const reservedTagPrefix = "underlay_"
 
 // creationIntent holds a load balancer's tags, and the settings that are fixed when it is created.
 type creationIntent struct {
-	provider, flavor, zone setting.Value[string]
-	tags                   []string // sorted
-	vipGroups              setting.Value[[]string]
+	address.Creation
+	tags      []string // sorted
+	vipGroups setting.Value[[]string]
 	// reservedTags are the tags in the tags annotation that begin with reservedTagPrefix.
 	reservedTags []string
 }
@@ -193,11 +175,11 @@ func (r *reader) parseIntent(in Input) Intent {
 	r.checkSize(&in)
 	s, unknown := r.Scope(), findUnknownAnnotations(in.Service)
 	intent := Intent{
-		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.LastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
+		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.LastApplied, config: in.Config,
 		keepFloatingIP: s.Bool(setting.KeepFloatingIP, in.Config.KeepFloatingIP).Value || mayAskToKeepFloatingIP(in.Service, unknown),
 		pinnedAddress:  PinnedAddress(in.Service),
 		hasIngress:     r.HasIngress, annotations: s,
-		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.Hostname(setting.PublishedHostname).Value, ipMode: s.Enum(setting.IPMode, "").Value,
+		publishedAddresses: publishedAddresses(in.Service), hostname: s.Hostname(setting.PublishedHostname).Value, ipMode: s.Enum(setting.IPMode, "").Value,
 	}
 	if intent.hasIngress {
 		intent.publishedIngress = in.Service.Status.LoadBalancer.Ingress[0]
@@ -205,7 +187,6 @@ func (r *reader) parseIntent(in Input) Intent {
 	intent.lastAddress = cmp.Or(append(ShownAddresses(in.Service), ips.Canonical(in.Service.Annotations[setting.LoadBalancerAddress]))...)
 	intent.mayBeMeantInternal = in.mayBeMeantInternal(unknown)
 	intent.staysInternal = intent.mayBeMeantInternal && in.wasInternal()
-	intent.internal = in.requestsInternal() || intent.staysInternal
 	if internal := s.Bool(setting.InternalLB, in.Config.InternalLB); in.Config.InternalLB && !internal.Value {
 		intent.report.Advise(problem.SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.Key)
 	}
@@ -214,22 +195,17 @@ func (r *reader) parseIntent(in Input) Intent {
 	intent.class = class
 	intent.creation = readCreationIntent(s, in.Config, class, intent.hasIngress)
 	intent.addedTags = readAddedTags(s)
-	intent.vip = readVIPIntent(s, in.Config, class, !intent.internal)
-	intent.floating = readFloatingIntent(s, in.Config, class)
-	r.readRequestedAddresses(in.Service, &intent)
-	intent.ranges = readSourceRanges(s, in.Service)
-	intent.hasSourceRanges = len(intent.ranges.Value) > 0
-	intent.ipv6InternetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.Value, ips.IPv6Internet), netip.Prefix.String), ",")
-	intent.prefersDualStack = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
-	intent.unroutedPods = findUnroutedPods(in)
-	in.Endpoints = intent.allowedEndpoints(in)
+	intent.address = readAddress(s, in, class, in.requestsInternal() || intent.staysInternal)
+	intent.clients = readClients(s, in)
 	intent.ports = port.Read(r.Reader, port.Input{Service: in.Service, Config: &in.Config, Class: class, BalancerName: in.Cluster.BalancerName(intent.service)})
-	intent.pods, intent.poolKeys = podsOfPorts(intent.ports, in.Endpoints), make(map[string]tree.Key, len(intent.ports))
+	intent.poolKeys = make(map[string]tree.Key, len(intent.ports))
 	for _, p := range lists.Pointers(intent.ports) {
 		intent.poolKeys[p.PoolName] = p.Key
 	}
 	intent.prometheus = readPrometheusIntent(s, in.Service)
-	intent.readNodes(s, in)
+	var ofMembers problem.Report
+	intent.members, intent.nodes, ofMembers = readMembers(s, in, class)
+	intent.report.Add(ofMembers)
 	r.checkNodeMemberCount(&intent)
 	intent.exemptions, intent.oversized = r.exemptions, r.oversized
 	intent.report.Add(problem.Report{Notices: port.CheckKeys(r.Reader, in.Service)})
@@ -249,14 +225,6 @@ func (in Input) requestsInternal() bool {
 // ServiceOf returns the fields of a Service from which the names, tags and descriptions of its resources are built.
 func ServiceOf(service *v1.Service) owner.Service {
 	return owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
-}
-
-// serviceFamilies returns the Service's IP families. The API server normally fills them in; the fallback is IPv4.
-func serviceFamilies(service *v1.Service) []v1.IPFamily {
-	if len(service.Spec.IPFamilies) == 0 {
-		return []v1.IPFamily{v1.IPv4Protocol}
-	}
-	return service.Spec.IPFamilies
 }
 
 // publishedAddresses returns the first address of each IP family in the Service's status. If the status has a hostname
@@ -292,15 +260,17 @@ func (r *reader) readClass(in Input) *config.LoadBalancerClass {
 
 func readCreationIntent(s annotation.Scope, conf config.LoadBalancer, class *config.LoadBalancerClass, hasIngress bool) creationIntent {
 	result := creationIntent{
-		provider:  s.Text(setting.Provider, ""),
-		flavor:    s.UUID(setting.FlavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
-		zone:      s.Text(setting.Zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
+		Creation: address.Creation{
+			Provider: s.Text(setting.Provider, ""),
+			Flavor:   s.UUID(setting.FlavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
+			Zone:     s.Text(setting.Zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
+		},
 		tags:      setting.SplitCommas(cmp.Or(class.Tags, conf.Tags)),
 		vipGroups: s.UUIDs(setting.VIPGroups),
 	}
-	result.provider.Value = cmp.Or(result.provider.Value, class.LBProvider, conf.LBProvider)
+	result.Provider.Value = cmp.Or(result.Provider.Value, class.LBProvider, conf.LBProvider)
 	if f := s.Text(setting.FlavorID, ""); f.Key != "" && f.Value == "" {
-		result.flavor.Value = "" // an empty annotation overrides the flavor in cloud.conf
+		result.Flavor.Value = "" // an empty annotation overrides the flavor in cloud.conf
 	}
 	if result.vipGroups.Key == "" && s.WasApplied(setting.VIPGroups) {
 		result.vipGroups = setting.Value[[]string]{Value: []string{}, Key: setting.Prefix + setting.VIPGroups}
@@ -324,11 +294,4 @@ func readCreationIntent(s annotation.Scope, conf config.LoadBalancer, class *con
 // isOwnershipTag reports whether a tag identifies a Service or a cluster.
 func isOwnershipTag(tag string) bool {
 	return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
-}
-
-// warnAboutMissingIPFamily warns that the load balancer lacks an address of the given IP family. The warning is only
-// informational if ipFamilyPolicy is PreferDualStack and the Service requests no particular address of that family.
-func (intent *Intent) warnAboutMissingIPFamily(missing v1.IPFamily, format string, args ...any) {
-	requestsAddress := intent.vip.addresses[missing].Value != "" || missing == v1.IPv4Protocol && intent.floating.address.Value != ""
-	intent.report.Notify(!intent.prefersDualStack || requestsAddress, problem.SingleStack, format, args...)
 }

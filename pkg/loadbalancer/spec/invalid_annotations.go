@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
@@ -57,7 +56,7 @@ func serviceWithoutInvalidValues(original *v1.Service, invalid annotation.Invali
 		service.Spec.LoadBalancerIP = ""
 	}
 	if invalid.Has(setting.NodeSelector) {
-		service.Annotations[setting.Prefix+setting.NodeSelector] = "" // selects all nodes; skipNewNodesIfSelectorInvalid filters them
+		service.Annotations[setting.Prefix+setting.NodeSelector] = "" // selects all nodes; members.Assign filters them
 	}
 	return service
 }
@@ -106,11 +105,11 @@ func (intent *Intent) keepValuesOfInvalidAnnotations(invalid annotation.Invalid)
 		intent.addedTags[name], _ = parseTags(string(storedTagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
 	}
 	if invalid.Has(setting.MemberSubnetID) {
-		intent.vip.memberSubnetSetting.Value = intent.lastApplied.MemberSubnetID.Value()
-		intent.vip.memberSubnet = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.vip.memberSubnet)
+		intent.members.SubnetSetting.Value = intent.lastApplied.MemberSubnetID.Value()
+		intent.members.SubnetID = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.members.SubnetID)
 	}
 	if invalid.Has(setting.SubnetID) {
-		intent.vip.subnet.Value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.vip.subnet.Value)
+		intent.address.VIP.Subnet.Value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.address.VIP.Subnet.Value)
 	}
 	derived := intent.config.EnableIngressHostname && strings.HasSuffix(intent.publishedIngress.Hostname, intent.config.IngressHostnameSuffix)
 	if invalid.Has(setting.PublishedHostname) && !derived {
@@ -135,36 +134,6 @@ func describeEffectOfInvalidValue(key string) string {
 // publishedIPMode returns the IP mode in the Service's status, spelled as in the ip-mode annotation, or "".
 func (intent *Intent) publishedIPMode() string {
 	return strings.ToLower(string(ptr.Deref(intent.publishedIngress.IPMode, "")))
-}
-
-// blockCreationIfPlacementInvalid prevents the creation of a load balancer or floating IP while an annotation that
-// selects its address or placement is invalid.
-func (r *resolver) blockCreationIfPlacementInvalid() {
-	invalid, b := r.annotations.Invalid, r.facts.Balancer
-	addressProblems := invalid.ProblemsFor(addressSettings)
-	switch {
-	case b == nil || b.Provisioning == tree.PendingDelete:
-		r.report.Problems = slices.Concat(r.report.Problems, addressProblems, invalid.ProblemsFor(placementSettings))
-	case b.Provisioning == tree.Failed: // the new load balancer can copy the other settings from the failed one
-		r.report.Problems = append(r.report.Problems, invalid.ProblemsFor([]string{setting.PortID})...)
-	}
-	if ip := r.desired.FloatingIP; ip != nil && len(addressProblems) > 0 {
-		ip.BlockedReason = addressProblems[0].Error()
-	}
-}
-
-// skipNewNodesIfSelectorInvalid keeps new nodes from becoming members while the node-selector annotation is invalid.
-func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
-	if !builder.annotations.Invalid.Has(setting.NodeSelector) {
-		return
-	}
-	members := sets.New[string]()
-	for _, l := range builder.existing.Listeners {
-		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
-			members.Insert(m.Address)
-		}
-	}
-	builder.backends = lists.Filter(builder.backends, func(b backend) bool { return members.Has(b.address) })
 }
 
 // whitespaceSensitiveKeys are the on/off annotations that kubernetes/cloud-provider-openstack ignores if their value

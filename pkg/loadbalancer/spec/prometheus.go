@@ -6,14 +6,12 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/listener"
 	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
-	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -40,30 +38,17 @@ func readPrometheusIntent(s annotation.Scope, service *v1.Service) prometheusInt
 }
 
 // buildMetricsListeners returns the desired Prometheus listener as a list of one, or nil if the listener is not
-// requested or not supported.
-func (builder *listenerBuilder) buildMetricsListeners() []tree.Listener {
-	r := builder.resolver
-	if r.prometheus.port.Value == 0 {
-		return nil
+// requested or not supported. Package clients adds its allowed CIDRs.
+func (in *inputs) buildMetricsListeners(forListener *listener.Input) (all []tree.Listener, report problem.Report) {
+	requested, name := in.intent.prometheus.port, forListener.BalancerName
+	if requested.Value == 0 {
+		return nil, report
 	}
-	if !r.caps.Has(tree.PrometheusListeners) {
-		r.report.Warn(problem.SettingNotSupported, "%s", problem.NoEffect(r.caps, setting.PromPort, r.prometheus.port.Key))
-		return nil
+	if !in.caps.Has(tree.PrometheusListeners) {
+		report.Warn(problem.SettingNotSupported, "%s", problem.NoEffect(in.caps, setting.PromPort, requested.Key))
+		return nil, report
 	}
-	l := tree.Listener{
-		Name: owner.PartName("listener", len(r.ports), r.balancerName), Tags: []string{r.balancerName},
-		Protocol: tree.Prometheus, Port: r.prometheus.port.Value,
-	}
-	ranges := source.Ranges(r.prometheus.ranges)
-	l.Settings.AllowedCIDRs = lists.Map(ranges.ForFamilies(r.vipFamilies...), netip.Prefix.String)
-	switch {
-	case len(l.Settings.AllowedCIDRs) == 0:
-		r.report.Reject(setting.Prefix+setting.PromRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")
-	case r.hasVIPSecurityGroups() && ranges.BlocksSomeClients(r.vipFamilies...):
-		r.report.Reject(setting.Prefix+setting.PromRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+setting.VIPGroups)
-	case r.hasVIPSecurityGroups(), r.needsEmptyAllowedCIDRs(ranges):
-		l.Settings.AllowedCIDRs = []string{}
-	}
-	listener.KeepNames(builder.listeners, &l)
-	return []tree.Listener{l}
+	l := tree.Listener{Name: owner.PartName("listener", len(in.intent.ports), name), Tags: []string{name}, Protocol: tree.Prometheus, Port: requested.Value}
+	listener.KeepNames(forListener, &l)
+	return []tree.Listener{l}, report
 }

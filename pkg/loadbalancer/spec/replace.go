@@ -58,8 +58,8 @@ func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
 
 // Like returns a copy of the intent that creates a load balancer with the provider, flavor and availability zone of b.
 func (intent Intent) Like(b *tree.Balancer) Intent {
-	intent.creation.provider.Value = b.Provider
-	intent.creation.flavor.Value = b.FlavorID
-	intent.creation.zone.Value = b.AvailabilityZone
+	intent.creation.Provider.Value = b.Provider
+	intent.creation.Flavor.Value = b.FlavorID
+	intent.creation.Zone.Value = b.AvailabilityZone
 	return intent
 }

@@ -7,9 +7,11 @@ import (
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/address"
 	"underlay/pkg/loadbalancer/spec/internal/adoption"
 	"underlay/pkg/loadbalancer/spec/internal/annotation"
-	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/clients"
+	"underlay/pkg/loadbalancer/spec/internal/members"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
@@ -45,8 +47,8 @@ func (intent *Intent) settingsToRecord(annotations map[string]string) (all store
 	}
 	intent.addedTags.record(&all)
 	intent.recordProtections(&all)
-	if intent.vip.memberSubnetSetting.Value != "" {
-		all.MemberSubnetID.Set(intent.vip.memberSubnetSetting.Value)
+	if intent.members.SubnetSetting.Value != "" {
+		all.MemberSubnetID.Set(intent.members.SubnetSetting.Value)
 	}
 	if intent.config.ManageSecurityGroups {
 		all.ManageSecurityGroups.Set(stored.On)
@@ -65,31 +67,6 @@ func (intent *Intent) warnAboutLeftoverSecurityGroup() {
 	}
 }
 
-// memberSubnetChanged reports whether member-subnet-id is known to have changed since the last reconcile.
-func (intent *Intent) memberSubnetChanged() bool {
-	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.Value)
-}
-
-// Recording returns a copy of the intent whose Settings method also returns the entries of the load-balancer-settings
-// annotation that depend on the existing load balancer:
-//   - the values that were set directly in Octavia
-//   - how access to the load balancer is restricted
-//   - whether a floating IP is requested, and from which network
-func (intent Intent) Recording(f facts.Facts) Intent {
-	if f.Balancer == nil {
-		return intent
-	}
-	intent = intent.withUpdatedManualSettings(f)
-	r := intent.newResolver(f)
-	r.resolveBalancer()
-	r.recordRangeEnforcement(&intent.applied)
-	r.recordGlobalIPv6Access(&intent.applied)
-	r.recordOpenIPv4Ports(&intent.applied)
-	r.recordFloatingIPRequest(&intent.applied)
-	r.recordFollowsPods(&intent.applied)
-	return intent
-}
-
 // Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. complete is false if
 // the reconcile did not apply everything. The previous entries are then kept, because their settings might still have
 // to be reset.
@@ -104,7 +81,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		}
 	}
 	// Record that the Service is internal even after an incomplete reconcile, because its status gets the VIP anyway.
-	// If the Service later becomes external, explicitlyRequestsFloatingIP needs this entry to detect the change.
+	// If the Service later becomes external, address.FloatingIP needs this entry to detect the change.
 	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) {
 		all.FloatingIPRequest.Set(stored.NoFloatingIP)
 	}
@@ -146,11 +123,7 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 	if origin.EarlierRequests != "" {
 		applied.EarlierRequests.Set(stored.ListOf(origin.EarlierRequests.Items()))
 	}
-	for _, p := range intent.immutableSettings(actual) {
-		if p.actual != "" && (p.requested.Value == p.actual || intent.wasActualValueRequested(p)) {
-			p.storedEntry(applied).Set(p.actual)
-		}
-	}
+	*applied = applied.Merge(address.RecordImmutable(intent.address, intent.creation.Creation, &intent.lastApplied, actual))
 }
 
 // SettingsAhead returns the load-balancer-settings annotation to write before modifying a load balancer, or "" if no write
@@ -203,4 +176,36 @@ func (intent *Intent) lastAppliedWithManualCIDRs() stored.Settings {
 
 func (intent *Intent) namespacedName() string {
 	return intent.service.Namespace + "/" + intent.service.Name
+}
+
+// Recording returns a copy of the intent whose Settings method also returns the entries of the load-balancer-settings
+// annotation that depend on the existing load balancer:
+//   - the values that were set directly in Octavia
+//   - how access to the load balancer is restricted
+//   - whether a floating IP is requested, and from which network
+func (intent Intent) Recording(f Facts) Intent {
+	if f.Balancer == nil {
+		return intent
+	}
+	intent = intent.withUpdatedManualSettings(f)
+	in := intent.inputs(f)
+	placement := in.place()
+	var backends []members.Backend
+	if intent.address.Internal && placement.MayBeGlobalIPv6 {
+		backends, _ = members.Find(in.members(placement)) // Resolve reports the warnings
+	}
+	intent.applied = intent.applied.
+		Merge(address.RecordFloatingRequest(intent.address, placement, f)).
+		Merge(members.Record(in.members(placement))).
+		Merge(clients.Record(in.clients(placement, backends)))
+	return intent
+}
+
+// RecordingPorts returns a copy of the intent whose Settings method also returns the ports that are served while a
+// protection is missing. Only those are opened again if their listeners are lost. desired is the result of Resolve.
+func (intent Intent) RecordingPorts(desired tree.Desired) Intent {
+	if desired.AdmittedPorts != nil {
+		intent.applied.AdmittedPorts.Set(cmp.Or(stored.ListOf(lists.Map(desired.AdmittedPorts, tree.Key.String)), stored.NoPort))
+	}
+	return intent
 }

@@ -64,7 +64,7 @@ func (r *reader) checkNodeMemberCount(intent *Intent) {
 			ports++
 		}
 	}
-	nodes := min(len(intent.nodes), intent.memberLimit)
+	nodes := min(len(intent.nodes.Selected), intent.members.Limit)
 	if members := ports * nodes; members > maxMembers {
 		r.rejectOversized("choose fewer nodes with "+setting.NodeSelector+", or split it into several Services",
 			"%d ports with %d nodes each result in %d members, and the limit is %d", ports, nodes, members, maxMembers)

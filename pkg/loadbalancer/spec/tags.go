@@ -10,6 +10,7 @@ import (
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/annotation"
+	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -86,24 +87,28 @@ func (intent *Intent) obsoleteTags() []string {
 // addTags adds the user's tags to the desired load balancer, listeners and pools, and lists the listener and pool tags
 // to remove. It does not add the controller's own kube_service_ tag to a pool that lacks it, because the missing tag
 // shows that another controller created the pool.
-func (r *resolver) addTags() {
-	if !r.caps.Has(tree.Tags) {
+func (in *inputs) addTags(desired *tree.Desired) (report problem.Report) {
+	intent := in.intent
+	if intent.oversized {
+		return report
+	}
+	if !in.caps.Has(tree.Tags) {
 		for _, name := range tagAnnotations {
-			if len(r.addedTags[name]) > 0 {
-				r.report.WarnUnsupported(r.caps, name, setting.Prefix+name)
+			if len(intent.addedTags[name]) > 0 {
+				report.WarnUnsupported(in.caps, name, setting.Prefix+name)
 			}
 		}
-		return
+		return report
 	}
-	add := func(to *[]string, name string) { *to = lists.Unique(slices.Concat(*to, r.addedTags[name])) }
-	b := &r.desired.Balancer
-	add(&b.Tags, setting.BalancerTags)
-	for _, l := range lists.Pointers(b.Listeners) {
+	add := func(to *[]string, name string) { *to = lists.Unique(slices.Concat(*to, intent.addedTags[name])) }
+	add(&desired.Balancer.Tags, setting.BalancerTags)
+	for _, l := range lists.Pointers(desired.Balancer.Listeners) {
 		add(&l.Tags, setting.ListenerTags)
 		if l.Pool != nil {
 			add(&l.Pool.Tags, setting.PoolTags)
 		}
 	}
-	r.desired.ObsoleteListenerTags = r.tagsToRemove(setting.ListenerTags, r.addedTags[setting.ListenerTags])
-	r.desired.ObsoletePoolTags = r.tagsToRemove(setting.PoolTags, r.addedTags[setting.PoolTags])
+	desired.ObsoleteListenerTags = intent.tagsToRemove(setting.ListenerTags, intent.addedTags[setting.ListenerTags])
+	desired.ObsoletePoolTags = intent.tagsToRemove(setting.PoolTags, intent.addedTags[setting.PoolTags])
+	return report
 }

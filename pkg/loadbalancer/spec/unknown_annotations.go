@@ -9,15 +9,13 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
-	"underlay/internal/neutron"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/annotation"
-	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/clients"
 	"underlay/pkg/loadbalancer/spec/internal/port"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // maxKeysPerProtection keeps a Service with thousands of unknown annotations from getting as many events.
@@ -42,8 +40,8 @@ func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent, un
 		case a.provider == "" && (strings.HasPrefix(a.key, setting.Prefix) || !superseded):
 			others = append(others, a)
 		}
-		if a.meant == config.Internal && !superseded && intent.config.InternalLB && intent.internalRequest == nil {
-			intent.internalRequest = &missingProtection{problem: a.problem(), warning: a.warning(), unknownKey: true}
+		if a.meant == config.Internal && !superseded && intent.config.InternalLB && intent.clients.UnknownInternalKey == nil {
+			intent.clients.UnknownInternalKey = &clients.UnknownKey{Problem: a.problem(), Warning: a.warning()}
 		}
 	}
 	intent.warnAboutUnknownAnnotations(keeping, others)
@@ -73,8 +71,8 @@ func (intent *Intent) satisfies(a unknownAnnotation) bool {
 	case a.meant == config.TLS: // it may request more than the Service's certificate provides, such as client certificates
 		return false
 	case a.meant == config.SourceRanges && a.intended == "": // it stands for no particular setting, so any limit will do
-		isOpen := func(family v1.IPFamily) bool { return !intent.ranges.BlocksSomeClients(family) }
-		return !slices.ContainsFunc(intent.families, isOpen) || len(intent.creation.vipGroups.Value) > 0
+		isOpen := func(family v1.IPFamily) bool { return !intent.clients.Ranges.BlocksSomeClients(family) }
+		return !slices.ContainsFunc(intent.address.Families, isOpen) || len(intent.creation.vipGroups.Value) > 0
 	default:
 		return intent.hasProtection(a.meant)
 	}
@@ -110,7 +108,7 @@ func (in Input) ignoredConfigKeys() []config.IgnoredProtection {
 func (r *reader) checkIgnoredConfigKeys(in Input, intent *Intent) {
 	for _, ignored := range in.ignoredConfigKeys() {
 		key, advice := "cloud.conf: "+ignored.Key, ignored.Advice+"; restart the controller manager after you edit cloud.conf"
-		if !intent.internal && !intent.hasProtection(ignored.Meant) || ignored.Meant == config.Internal && intent.staysInternal {
+		if !intent.address.Internal && !intent.hasProtection(ignored.Meant) || ignored.Meant == config.Internal && intent.staysInternal {
 			r.addIgnoredProtection(intent, ignored.Meant, true, problem.Problem{Key: key, Message: "has no effect, but may be meant to protect the Service", Advice: advice},
 				problem.Notice{Reason: problem.UnknownConfigKey, Advice: true, Message: key + " has no effect; it may be meant to protect the Service, so no new public port is opened; " + advice})
 		}
@@ -132,48 +130,7 @@ func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, m
 		r.Problems = append(r.Problems, found)
 		r.Block(found.Key)
 	default:
-		intent.addMissingProtection(missingProtection{problem: found, warning: warning, unknownKey: true})
-	}
-}
-
-// liftsProtection reports whether the port now restricts its clients or terminates TLS, and would no longer do so.
-func (r *resolver) liftsProtection(p *port.Port) bool {
-	l := r.ownListener(p)
-	if l == nil {
-		return false
-	}
-	_, manualTLS := r.manualSettings.ValueForPort(p.Key, setting.TLSContainer)
-	if l.Protocol == tree.TerminatedHTTPS && p.ListenerProtocol != tree.TerminatedHTTPS && !manualTLS {
-		return true
-	}
-	clients := r.currentClients(p)
-	// A managed group has no rules for an IP family that the members lack.
-	families := lists.Filter(r.vipFamilies, func(family v1.IPFamily) bool { return !r.managedGroupEnforcesRanges() || len(clients.In(family)) > 0 })
-	restricted := !clients.HasAll(families...)
-	return restricted && !r.restrictsClients(p) && !r.ipv4Restriction.appliesTo(p)
-}
-
-// checkInternalRequest holds back the ports of a Service whose unknown annotation may mean internal, if internal-lb in
-// cloud.conf leaves it open at a public VIP.
-func (r *resolver) checkInternalRequest() {
-	if r.internalRequest == nil || r.hasSourceRanges || r.requestsInternalIPv4() || r.publicIPv4Network() == "" {
-		return
-	}
-	if subnet := r.facts.Subnet(r.ipv4VIPSubnet()); subnet == nil || neutron.PublicIPv4(neutron.ParseRange(subnet.CIDR)) {
-		r.addMissingProtection(*r.internalRequest)
-	}
-}
-
-// withholdFloatingIP keeps a Service from getting its first floating IP while an unknown key may mean that it is internal.
-// A Service that has published a floating IP gets another one if it loses that.
-func (r *resolver) withholdFloatingIP() {
-	if !r.mayBeMeantInternal || r.desired.FloatingIP == nil || r.exemptions.HasFloatingIP {
-		return
-	}
-	last, b := r.lastAddress, r.facts.Balancer
-	wasAtVIP := b != nil && b.Public().Address == last || ips.FamilyOf(last) == v1.IPv4Protocol && r.isAddressInVIPNetwork(last)
-	if wasAtVIP || b != nil && last == "" {
-		r.desired.FloatingIP = &tree.DesiredFloatingIP{Unusable: true}
+		intent.clients.UnknownKeys = append(intent.clients.UnknownKeys, clients.UnknownKey{Problem: found, Warning: warning})
 	}
 }
 
@@ -195,9 +152,9 @@ func (in Input) wasInternal() bool {
 func (intent *Intent) hasProtection(protection config.Protection) bool {
 	switch protection {
 	case config.Internal:
-		return intent.internal && !intent.staysInternal
+		return intent.address.Internal && !intent.staysInternal
 	case config.SourceRanges:
-		return intent.hasSourceRanges
+		return intent.clients.HasSourceRanges
 	case config.TLS:
 		return port.AnyTerminatesTLS(intent.ports)
 	default:

@@ -2,6 +2,7 @@
 package facts
 
 import (
+	"cmp"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -101,4 +102,37 @@ type Certificate struct {
 	Ref string
 	// Problem explains why the Secret's current certificate is not used. It is "" if the certificate is used.
 	Problem string
+}
+
+// CreatesBalancer reports whether a load balancer is about to be created, because there is none or it has failed.
+func (f Facts) CreatesBalancer() bool {
+	return f.Balancer == nil || f.Balancer.Provisioning == tree.Failed
+}
+
+// Needs says which lists in Facts are required to resolve a Service. Each bool stands for the list of the same name.
+type Needs struct {
+	ExternalNetworks, UsableNetworks, Subnets, Ports bool
+	// Port is the ID of a Neutron port that Facts.Ports must include, or "".
+	Port string
+}
+
+// And returns the lists that n or other requires.
+func (n Needs) And(other Needs) Needs {
+	return Needs{
+		ExternalNetworks: n.ExternalNetworks || other.ExternalNetworks, UsableNetworks: n.UsableNetworks || other.UsableNetworks,
+		Subnets: n.Subnets || other.Subnets, Ports: n.Ports || other.Ports, Port: cmp.Or(n.Port, other.Port),
+	}
+}
+
+// Checks says which optional parts of Facts the caller should read so that Resolve can validate a Service. Subnets and
+// external networks are not covered. The caller can omit any part that it fails to read, whereas the parts in Needs are
+// required.
+type Checks struct {
+	// UsableNetworks and Ports are true if the list of the same name in Facts should be read.
+	UsableNetworks, Ports bool
+	// Filters is true if Facts.Filters should be read, because security group rules determine which clients can reach
+	// the Service.
+	Filters bool
+	// GroupAPI is true if Resolve needs to know whether Neutron has the security group API.
+	GroupAPI bool
 }

@@ -1,7 +1,9 @@
 package problem
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/setting"
@@ -53,4 +55,20 @@ func NoEffect(caps tree.Capabilities, name, key string) string {
 // DescribeOctavia names the API version and the provider, for use in messages.
 func DescribeOctavia(caps tree.Capabilities) string {
 	return fmt.Sprintf("Octavia %s with the provider %s", caps.Version, text.Short(caps.Provider))
+}
+
+// Merge returns one report with the problems and notices of all.
+func Merge(all ...Report) (merged Report) {
+	for _, r := range all {
+		merged.Add(r)
+	}
+	return merged
+}
+
+// SortedNotices returns the notices, sorted and without duplicates.
+func (r *Report) SortedNotices() []Notice {
+	slices.SortFunc(r.Notices, func(a, b Notice) int {
+		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
+	})
+	return slices.Compact(r.Notices)
 }
