@@ -67,17 +67,20 @@ func Problem(by config.Restriction, key, value string) problem.Problem {
 // floating IP, because they do not affect that address.
 var FloatingSubnetAnnotations = []string{setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
 
-// CheckCertificates returns a problem for a desired listener that has a forbidden certificate. The certificate in
-// cloud.conf and those in ofSecrets, which come from the Service's Secrets, are always allowed.
-func (e Exemptions) CheckCertificates(conf *config.LoadBalancer, l *tree.Listener, ofSecrets map[string]facts.Certificate) (found problem.Problems) {
-	ref := lists.First(l.Settings.Refs(), func(ref string) bool {
-		if ref == conf.DefaultTLSContainerRef || tree.IsPendingRef(ref) || e.Allow(conf, setting.TLSContainer, ref) {
-			return false
+// CheckCertificates returns a problem for a desired listener that has a forbidden certificate, or whose pool has one. The
+// certificate in cloud.conf and those in ofSecrets, which come from the Service's Secrets, are always allowed.
+func (e Exemptions) CheckCertificates(conf *config.LoadBalancer, l *tree.Listener, ofSecrets map[string]facts.Certificate) problem.Problems {
+	for _, row := range setting.Rows {
+		if !row.Certificate {
+			continue
 		}
-		return !slices.ContainsFunc(slices.Collect(maps.Values(ofSecrets)), func(c facts.Certificate) bool { return c.Ref == ref })
-	})
-	if ref != nil {
-		found = append(found, Problem(config.RestrictCertificates, "port "+l.Key().String(), *ref))
+		refs, _ := row.Get(l)
+		for _, ref := range Forbidden(conf, row.Name, refs) {
+			isOfSecret := slices.ContainsFunc(slices.Collect(maps.Values(ofSecrets)), func(c facts.Certificate) bool { return c.Ref == ref.Value })
+			if ref.Value != conf.DefaultTLSContainerRef && !tree.IsPendingRef(ref.Value) && !isOfSecret && !e.has(ref) {
+				return problem.Problems{Problem(config.RestrictCertificates, "port "+l.Key().String(), ref.Value)}
+			}
+		}
 	}
-	return found
+	return nil
 }
