@@ -171,6 +171,11 @@ func Names(matches func(*Row) bool) (names []string) {
 	return names
 }
 
+// ProtectiveNames returns the names of the rows that control the strength of encryption.
+func ProtectiveNames() []string {
+	return Names(func(row *Row) bool { return row.Importance == Protective })
+}
+
 // NeedsResetOnRemoval reports whether the setting must be reset explicitly when its annotation is removed, because it has
 // no default that would overwrite the old value.
 func NeedsResetOnRemoval(name string) bool {

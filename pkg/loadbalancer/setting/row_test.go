@@ -137,7 +137,7 @@ func TestRows_Defaults(t *testing.T) {
 }
 
 func TestRows_Protective(t *testing.T) {
-	got := setting.Names(func(row *setting.Row) bool { return row.Importance == setting.Protective })
+	got := setting.ProtectiveNames()
 	for _, want := range []string{setting.TLSVersions, setting.TLSCiphers, setting.TLSToMembers} {
 		if !slices.Contains(got, want) {
 			t.Errorf("got %q, want %s among them", got, want)

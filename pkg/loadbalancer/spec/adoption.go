@@ -11,6 +11,7 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/adoption"
 	"underlay/pkg/loadbalancer/spec/internal/existing"
 	"underlay/pkg/loadbalancer/spec/internal/facts"
+	"underlay/pkg/loadbalancer/spec/internal/request"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -22,18 +23,18 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 }
 
 func (intent *Intent) owner() existing.Owner {
-	o := existing.Owner{Cluster: intent.cluster, Service: intent.service, NodePorts: make([]int, len(intent.ports))}
-	for i := range intent.ports {
-		o.NodePorts[i] = int(intent.ports[i].Spec.NodePort)
+	o := existing.Owner{Cluster: intent.cluster, Service: intent.service, NodePorts: make([]int, len(intent.request.Ports))}
+	for i := range intent.request.Ports {
+		o.NodePorts[i] = int(intent.request.Ports[i].Spec.NodePort)
 	}
 	return o
 }
 
 func (intent *Intent) adoptionRequest() *adoption.Request {
 	return &adoption.Request{
-		Service: intent.service, Ports: intent.ports, Config: &intent.config, Class: intent.class,
-		Internal: intent.address.Internal, HasSourceRanges: intent.clients.HasSourceRanges, IPMode: intent.ipMode,
-		WhitespaceIgnoredKeys: intent.whitespaceIgnoredKeys, LastApplied: &intent.lastApplied,
+		Service: intent.service, Ports: intent.request.Ports, Config: &intent.request.Config, Class: intent.request.Class,
+		Internal: intent.request.Address.Internal, HasSourceRanges: intent.request.Clients.HasSourceRanges, IPMode: intent.request.IPMode,
+		WhitespaceIgnoredKeys: intent.request.WhitespaceIgnoredKeys, LastApplied: &intent.lastApplied,
 	}
 }
 
@@ -42,19 +43,19 @@ func (intent *Intent) adoptionRequest() *adoption.Request {
 func (intent Intent) withUpdatedManualSettings(f facts.Facts) Intent {
 	adopts := intent.needsAdoption(f.Balancer, f.Shared)
 	upToDate := !adopts && (intent.manualSettings == nil || intent.manualSettingsCurrent)
-	if upToDate || intent.oversized {
+	if upToDate || intent.request.Oversized {
 		return intent
 	}
 	b := intent.inputs(facts.Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed}).adoption()
 	if adopts {
-		b.PublishedIPMode = intent.publishedIPMode()
-		b.LacksFloatingIP = intent.address.Families[0] == v1.IPv6Protocol && f.Balancer.HasVIP(intent.publishedAddresses[v1.IPv4Protocol])
+		b.PublishedIPMode = intent.request.PublishedIPMode()
+		b.LacksFloatingIP = intent.request.Address.Families[0] == v1.IPv6Protocol && f.Balancer.HasVIP(intent.publishedAddresses[v1.IPv4Protocol])
 		intent.manualSettings = adoption.Capture(intent.adoptionRequest(), b)
 	} else {
 		intent.manualSettings = adoption.Refresh(intent.adoptionRequest(), b, intent.manualSettings)
 	}
 	intent.manualSettingsCurrent = true
-	if setsRanges := intent.clients.HasSourceRanges || f.Exposed; setsRanges {
+	if setsRanges := intent.request.Clients.HasSourceRanges || f.Exposed; setsRanges {
 		intent.applied.SourceRanges.Set(stored.Named)
 	}
 	intent.adopting = intent.adopting || adopts
@@ -71,7 +72,7 @@ func (intent Intent) withManualSettingsFromActual(actual tree.Actual) Intent {
 // have yet to be saved. shared is true if the Service does not own b.
 func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 	switch {
-	case intent.adopting, len(intent.ports) == 0, !intent.Adopted(b, shared):
+	case intent.adopting, len(intent.request.Ports) == 0, !intent.Adopted(b, shared):
 		return false
 	case intent.manualSettings == nil:
 		return true
@@ -90,7 +91,7 @@ func (intent Intent) ManualSettings() string { return adoption.Describe(intent.m
 // NotedClients returns the allowed CIDRs that were set directly in Octavia on the port's listener, or nil. It reads the
 // copy in the Service's load-balancer-settings annotation.
 func NotedClients(service *v1.Service, port tree.Key) []string {
-	last := Input{Service: service}.lastApplied()
+	last := request.LastApplied(Input{Service: service})
 	if allowed, found := last.ManualSettingsFor(service.Namespace+"/"+service.Name).ValueForPort(port, stored.SourceRanges); found {
 		return setting.SplitCommas(allowed)
 	}

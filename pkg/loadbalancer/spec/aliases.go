@@ -7,6 +7,7 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/facts"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/unknown"
 )
 
 // These are the types of the packages below spec that its callers use.
@@ -83,3 +84,9 @@ func GlobalIPv6(p netip.Prefix) bool { return ips.GlobalIPv6(p) }
 
 // IPv6Internet reports whether a range stands for the whole IPv6 internet, as ::/0 and 2000::/3 do.
 func IPv6Internet(p netip.Prefix) bool { return ips.IPv6Internet(p) }
+
+// ProviderAnnotation is an annotation that makes a Service internal, or limits its clients, on another cloud.
+type ProviderAnnotation = unknown.ProviderAnnotation
+
+// ProviderAnnotations lists the annotations of other clouds that keep new ports closed.
+var ProviderAnnotations = unknown.ProviderAnnotations

@@ -2,12 +2,10 @@ package spec
 
 import (
 	"cmp"
-	"slices"
 
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/owner"
-	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
@@ -20,13 +18,13 @@ func (in *inputs) describeBalancer() (desired tree.Desired, report problem.Repor
 	name := intent.cluster.BalancerName(intent.service)
 	desired = tree.Desired{
 		Cluster: intent.cluster, Service: intent.service, BalancerName: name, Capabilities: in.caps,
-		KeepFloatingIP: intent.keepFloatingIP, PinnedAddress: intent.pinnedAddress, CascadeDelete: intent.config.CascadeDelete,
-		Serial: intent.config.ProviderRequiresSerialAPICalls, KnownAddress: intent.publishedAddresses[v1.IPv4Protocol],
-		ObsoleteTags: intent.obsoleteTags(), PortDescription: intent.address.Floating.PortDescription,
+		KeepFloatingIP: intent.request.KeepFloatingIP, PinnedAddress: intent.pinnedAddress, CascadeDelete: intent.request.Config.CascadeDelete,
+		Serial: intent.request.Config.ProviderRequiresSerialAPICalls, KnownAddress: intent.publishedAddresses[v1.IPv4Protocol],
+		ObsoleteTags: intent.request.Tags.Obsolete(), PortDescription: intent.request.Address.Floating.PortDescription,
 	}
 	b := &desired.Balancer
 	b.Name, b.Description = name, in.balancerDescription()
-	b.Tags, report = in.balancerTags(name)
+	b.Tags, report = intent.request.Tags.OfBalancer(in.caps, in.facts.Balancer, intent.cluster.Tag(), name)
 	if actual := in.facts.Balancer; actual != nil {
 		if actual.Name == owner.LegacyBalancerName(intent.service) {
 			b.Name = actual.Name
@@ -34,7 +32,7 @@ func (in *inputs) describeBalancer() (desired tree.Desired, report problem.Repor
 		b.Provider, b.FlavorID, b.AvailabilityZone = actual.Provider, actual.FlavorID, actual.AvailabilityZone
 		return desired, report
 	}
-	creation := intent.creation
+	creation := intent.request.Creation
 	b.Provider = creation.Provider.Value
 	if b.FlavorID = creation.Flavor.Value; b.FlavorID != "" && !in.caps.Has(tree.Flavors) {
 		b.FlavorID = ""
@@ -64,27 +62,4 @@ func (in *inputs) balancerDescription() string {
 	default:
 		return intent.cluster.BalancerDescription(intent.service)
 	}
-}
-
-// balancerTags returns the ownership tags and those of the tags annotation. It skips a tag that has the reserved prefix,
-// unless the load balancer already has it.
-func (in *inputs) balancerTags(name string) (tags []string, report problem.Report) {
-	requested, actual := in.intent.creation, in.facts.Balancer
-	if !in.caps.Has(tree.Tags) {
-		if len(requested.tags) > 0 {
-			report.WarnUnsupported(in.caps, setting.Tags, setting.Prefix+setting.Tags)
-		}
-		return nil, report
-	}
-	tags = []string{in.intent.cluster.Tag(), name}
-	for _, tag := range requested.tags {
-		if !slices.Contains(requested.reservedTags, tag) || actual != nil && slices.Contains(actual.Tags, tag) {
-			tags = append(tags, tag)
-			continue
-		}
-		report.Advise(problem.SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix",
-			setting.Prefix+setting.Tags, text.Short(tag), reservedTagPrefix)
-	}
-	slices.Sort(tags)
-	return tags, report
 }

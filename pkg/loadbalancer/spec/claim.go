@@ -14,6 +14,8 @@ import (
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
+	"underlay/pkg/loadbalancer/spec/internal/request"
+	"underlay/pkg/loadbalancer/spec/internal/unknown"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -62,26 +64,26 @@ func ClaimOf(in Input) Claim {
 	published := ShownAddresses(in.Service)
 	c := Claim{
 		Valid:      err == nil,
-		Internal:   intent.address.Internal,
-		Undecided:  intent.mayBeMeantInternal && !intent.lastApplied.Exists(),
-		FloatingIP: intent.address.Floating.Address.Value,
-		VIP:        intent.address.VIP.Addresses[v1.IPv4Protocol].Value,
-		VIP6:       intent.address.VIP.Addresses[v1.IPv6Protocol].Value,
-		PortID:     intent.address.VIP.Port.Value,
-		Ignored:    intent.addressRequestWasIgnored(),
+		Internal:   intent.request.Address.Internal,
+		Undecided:  intent.request.MayBeMeantInternal && !intent.lastApplied.Exists(),
+		FloatingIP: intent.request.Address.Floating.Address.Value,
+		VIP:        intent.request.Address.VIP.Addresses[v1.IPv4Protocol].Value,
+		VIP6:       intent.request.Address.VIP.Addresses[v1.IPv6Protocol].Value,
+		PortID:     intent.request.Address.VIP.Port.Value,
+		Ignored:    intent.adoptedAddress().WasIgnored(),
 		Shown:      cmp.Or(published...),
 		SharedWith: intent.lastApplied.SharedWith.Value(),
 		Replaces:   intent.lastApplied.Replaces.Value(),
 	}
 	lackedProtection := intent.lastApplied.AdmittedPorts.HasValue() && intent.lastApplied.LimitedBy.Is(stored.ByNodes)
-	c.Unenforced = intent.clients.HasSourceRanges && lackedProtection && !in.Config.AllowUnenforcedRanges
+	c.Unenforced = intent.request.Clients.HasSourceRanges && lackedProtection && !in.Config.AllowUnenforcedRanges
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // without a status, the annotations may be copied from another Service
 		recorded := in.Service.Annotations[setting.LoadBalancerAddress]
 		c.HadPortID = cmp.Or(intent.lastApplied.PortID.Value(), intent.lastApplied.SharedPortID.Value())
 		c.Recorded = recorded == c.Shown || slices.Contains(published, recorded)
 	}
-	for i := range intent.ports {
-		c.Keys = append(c.Keys, intent.ports[i].Key)
+	for i := range intent.request.Ports {
+		c.Keys = append(c.Keys, intent.request.Ports[i].Key)
 	}
 	return c
 }
@@ -113,12 +115,14 @@ func MentionsOf(service *v1.Service) Mentions {
 // ShownAddresses returns the addresses that a Service publishes in its status, at most one per IP family and IPv4
 // first. If the status has a hostname instead, the address comes from the LoadBalancerAddress annotation.
 func ShownAddresses(service *v1.Service) []string {
-	known := publishedAddresses(service)
+	known := request.PublishedAddresses(service)
 	return slices.DeleteFunc([]string{known[v1.IPv4Protocol], known[v1.IPv6Protocol]}, func(address string) bool { return address == "" })
 }
 
 // ShownAddress returns the published IPv4 address of a Service, or "".
-func ShownAddress(service *v1.Service) string { return publishedAddresses(service)[v1.IPv4Protocol] }
+func ShownAddress(service *v1.Service) string {
+	return request.PublishedAddresses(service)[v1.IPv4Protocol]
+}
 
 // AskedAddress returns the unparsed address request of a Service: its load-balancer-ip annotation if that is set, and
 // otherwise spec.loadBalancerIP.
@@ -140,7 +144,7 @@ func PinnedAddress(service *v1.Service) string {
 // other than "false" counts, even an invalid one, and so does an unknown annotation that may mean keep-floatingip.
 func AsksToKeep(service *v1.Service) bool {
 	return strings.TrimSpace(service.Annotations[setting.Prefix+setting.KeepFloatingIP]) != "" && !DeclinesToKeep(service) ||
-		mayAskToKeepFloatingIP(service, findUnknownAnnotations(service))
+		unknown.MayAskToKeepFloatingIP(service)
 }
 
 // KeepsFloatingIP reports whether the Service's floating IP is kept, at its own request or by the default in cloud.conf.
@@ -179,8 +183,7 @@ func BalancerID(service *v1.Service) string {
 // openstack-internal-load-balancer annotation or internal-lb in cloud.conf. An invalid annotation counts as unset, as
 // in Read.
 func Internal(service *v1.Service, conf config.LoadBalancer) bool {
-	in := Input{Service: service, Config: conf}
-	return in.requestsInternal() || in.wasInternal() && in.mayBeMeantInternal(findUnknownAnnotations(service))
+	return request.Internal(Input{Service: service, Config: conf})
 }
 
 // Differs reports whether two versions of a Service differ in UID, deletion state, spec or annotations. It ignores the

@@ -1,6 +1,6 @@
 // Package spec computes the desired state of a Service of type LoadBalancer.
 //
-// Read parses the Service, its annotations and the configuration into an Intent, and reports all invalid values at
+// Read has package request parse the Service, its annotations and the configuration, and reports all invalid values at
 // once. Intent.Resolve combines the intent with Facts about the cloud, such as its subnets, and returns the desired
 // load balancer with its child resources. Both are pure functions, and their results do not depend on the order of
 // input lists, such as the nodes.
@@ -12,7 +12,8 @@
 //	address    where the VIPs go, and later which floating IP they get
 //	members    which node addresses can be members
 //	clients    who may connect, and so which ports are opened
-//	listener   the listener, pool and monitor of each port that is opened
+//	kept       which values each opened port keeps, although the Service does not request them
+//	listener   the listener, pool and monitor of that port
 //	members    who the members of these pools are
 //	clients    the allowed CIDRs and the security group that enforce the decision
 //

@@ -17,6 +17,7 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/listener"
 	"underlay/pkg/loadbalancer/spec/internal/members"
 	"underlay/pkg/loadbalancer/spec/internal/port"
+	"underlay/pkg/loadbalancer/spec/internal/request"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -33,7 +34,7 @@ func (intent *Intent) inputs(f Facts) *inputs {
 	if f.PortIndex == nil {
 		f.PortIndex = neutron.IndexPorts(f.Ports)
 	}
-	caps := tree.Capabilities{Version: f.Version, Provider: intent.creation.Provider.Value}
+	caps := tree.Capabilities{Version: f.Version, Provider: intent.request.Creation.Provider.Value}
 	if f.Balancer != nil && f.Balancer.Provider != "" {
 		caps.Provider = f.Balancer.Provider
 	}
@@ -46,7 +47,7 @@ func (in *inputs) withoutPorts(omitted map[tree.Key]bool) *inputs {
 		return in
 	}
 	intent := *in.intent
-	intent.ports = lists.Filter(intent.ports, func(p port.Port) bool { return !omitted[p.Key] })
+	intent.request.Ports = lists.Filter(intent.request.Ports, func(p port.Port) bool { return !omitted[p.Key] })
 	return intent.inputs(in.facts)
 }
 
@@ -59,12 +60,12 @@ func (in *inputs) place() *address.Placement {
 func (in *inputs) address() address.Input {
 	intent := in.intent
 	result := address.Input{
-		Request: intent.address, Facts: in.facts, Caps: in.caps, Nodes: intent.nodes,
-		Ranges: intent.clients.Ranges, HasSourceRanges: intent.clients.HasSourceRanges, Published: intent.publishedAddresses,
-		OnlyTCPToNodes: !slices.ContainsFunc(intent.ports, func(p port.Port) bool { return p.Key.Transport != tree.TCP || p.UsesPodMembers }),
+		Request: intent.request.Address, Facts: in.facts, Caps: in.caps, Nodes: intent.request.Nodes,
+		Ranges: intent.request.Clients.Ranges, HasSourceRanges: intent.request.Clients.HasSourceRanges, Published: intent.publishedAddresses,
+		OnlyTCPToNodes: !slices.ContainsFunc(intent.request.Ports, func(p port.Port) bool { return p.Key.Transport != tree.TCP || p.UsesPodMembers }),
 		HasListeners:   len(in.existing.Listeners) > 0, WasGuest: intent.lastApplied.SharedWith.HasValue(),
 	}
-	if previous := intent.lastApplied.SubnetID.Value(); intent.exemptions.Allow(&intent.config, setting.SubnetID, previous) {
+	if previous := intent.lastApplied.SubnetID.Value(); intent.request.Exemptions.Allow(&intent.request.Config, setting.SubnetID, previous) {
 		result.PreviousSubnetID = previous
 	}
 	return result
@@ -73,8 +74,8 @@ func (in *inputs) address() address.Input {
 func (in *inputs) immutable(placement *address.Placement) address.ImmutableInput {
 	intent := in.intent
 	result := address.ImmutableInput{
-		Input: in.address(), Placement: placement, Creation: intent.creation.Creation, Last: &intent.lastApplied,
-		IsInvalid: intent.annotations.Invalid.Has,
+		Input: in.address(), Placement: placement, Creation: intent.request.Creation, Last: &intent.lastApplied,
+		IsInvalid: intent.request.Annotations.Invalid.Has,
 	}
 	if b := in.facts.Balancer; b != nil {
 		ownAfterRename := !in.facts.Shared && intent.service.MatchesBalancerName(b.Name)
@@ -87,13 +88,13 @@ func (in *inputs) immutable(placement *address.Placement) address.ImmutableInput
 func (in *inputs) floating(placement *address.Placement) address.FloatingInput {
 	intent := in.intent
 	result := address.FloatingInput{
-		Request: intent.address, Placement: placement, Facts: in.facts, Caps: in.caps,
-		Description: owner.WithKeepRequest(intent.cluster.FloatingIPDescription(intent.service), intent.keepFloatingIP || intent.pinnedAddress != ""),
-		HasIngress:  intent.hasIngress, Published: intent.publishedAddresses, LastAddress: intent.lastAddress,
-		LastRequest: intent.lastApplied.FloatingIPRequest, Attached: intent.exemptions.HasFloatingIP,
-		MayBeMeantInternal: intent.mayBeMeantInternal, ForbiddenSubnet: in.forbiddenFloatingSubnet(),
+		Request: intent.request.Address, Placement: placement, Facts: in.facts, Caps: in.caps,
+		Description: owner.WithKeepRequest(intent.cluster.FloatingIPDescription(intent.service), intent.request.KeepFloatingIP || intent.pinnedAddress != ""),
+		HasIngress:  intent.request.HasIngress, Published: intent.publishedAddresses, LastAddress: intent.lastAddress,
+		LastRequest: intent.lastApplied.FloatingIPRequest, Attached: intent.request.Exemptions.HasFloatingIP,
+		MayBeMeantInternal: intent.request.MayBeMeantInternal, ForbiddenSubnet: in.forbiddenFloatingSubnet(),
 	}
-	if invalid := intent.annotations.Invalid.ProblemsFor(addressSettings); len(invalid) > 0 {
+	if invalid := intent.request.Annotations.Invalid.ProblemsFor(request.AddressSettings); len(invalid) > 0 {
 		result.InvalidSetting = &invalid[0]
 	}
 	return result
@@ -102,9 +103,9 @@ func (in *inputs) floating(placement *address.Placement) address.FloatingInput {
 func (in *inputs) members(placement *address.Placement) members.Input {
 	intent := in.intent
 	return members.Input{
-		Request: intent.members, Service: intent.service.String(), Families: intent.address.Families, Nodes: intent.nodes,
-		Ports: lists.Map(lists.Pointers(intent.ports), in.memberPort), Placement: placement,
-		Existing: in.existing, HasIngress: intent.hasIngress, Last: &intent.lastApplied, Facts: in.facts, Caps: in.caps,
+		Request: intent.request.Members, Service: intent.service.String(), Families: intent.request.Address.Families, Nodes: intent.request.Nodes,
+		Ports: lists.Map(lists.Pointers(intent.request.Ports), in.memberPort), Placement: placement,
+		Existing: in.existing, HasIngress: intent.request.HasIngress, Last: &intent.lastApplied, Facts: in.facts, Caps: in.caps,
 	}
 }
 
@@ -117,21 +118,21 @@ func (in *inputs) memberPort(p *port.Port) members.Port {
 }
 
 func (in *inputs) clients(placement *address.Placement, backends []members.Backend) clients.Input {
-	intent, conf := in.intent, &in.intent.config
+	intent, conf := in.intent, &in.intent.request.Config
 	result := clients.Input{
-		Request: intent.clients, Cluster: intent.cluster, Service: intent.service,
+		Request: intent.request.Clients, Cluster: intent.cluster, Service: intent.service,
 		Config:   clients.Config{InternalLB: conf.InternalLB, ManageSecurityGroups: conf.ManageSecurityGroups, AllowUnenforcedRanges: conf.AllowUnenforcedRanges},
-		Internal: intent.address.Internal, AnnotatedInternal: intent.annotations.Text(setting.InternalLB, "").Value == "true",
-		Families: intent.address.Families, VIPGroups: intent.creation.vipGroups,
-		HasMetrics: intent.prometheus.port.Value != 0, MetricsRanges: source.Ranges(intent.prometheus.ranges),
-		NoImplicitSources: intent.manualSettings.HasServiceWideValue(stored.NoImplicitSources), Oversized: intent.oversized,
-		Nodes: intent.nodes, PodRoutes: intent.members.PodRoutes, MemberSubnetID: intent.members.SubnetID,
+		Internal: intent.request.Address.Internal, AnnotatedInternal: intent.request.Annotations.Text(setting.InternalLB, "").Value == "true",
+		Families: intent.request.Address.Families, VIPGroups: intent.request.VIPGroups,
+		HasMetrics: intent.request.Metrics.Port.Value != 0, MetricsRanges: source.Ranges(intent.request.Metrics.Ranges),
+		NoImplicitSources: intent.manualSettings.HasServiceWideValue(stored.NoImplicitSources), Oversized: intent.request.Oversized,
+		Nodes: intent.request.Nodes, PodRoutes: intent.request.Members.PodRoutes, MemberSubnetID: intent.request.Members.SubnetID,
 		Placement: placement, Backends: backends,
-		HasIngress: intent.hasIngress, PublishesHostname: intent.publishedIngress.Hostname != "", Published: intent.publishedAddresses,
-		HasFloatingIP: intent.exemptions.HasFloatingIP, Last: &intent.lastApplied, Existing: in.existing, Facts: in.facts, Caps: in.caps,
+		HasIngress: intent.request.HasIngress, PublishesHostname: intent.request.PublishedIngress.Hostname != "", Published: intent.publishedAddresses,
+		HasFloatingIP: intent.request.Exemptions.HasFloatingIP, Last: &intent.lastApplied, Existing: in.existing, Facts: in.facts, Caps: in.caps,
 	}
 	ofMembers := in.members(placement)
-	for i, p := range lists.Pointers(intent.ports) {
+	for i, p := range lists.Pointers(intent.request.Ports) {
 		result.Ports = append(result.Ports, in.clientPort(p, ofMembers.PortNumbers(&ofMembers.Ports[i])))
 	}
 	return result
@@ -156,7 +157,7 @@ func (in *inputs) listener() *listener.Input {
 	return &listener.Input{
 		Capabilities: in.caps, Balancer: in.facts.Balancer, Existing: &in.existing,
 		Service: intent.service, BalancerName: intent.cluster.BalancerName(intent.service), PoolKeys: intent.poolKeys,
-		ConfiguredProvider: intent.config.LBProvider, ClassMethod: intent.class.LBMethod,
+		ConfiguredProvider: intent.request.Config.LBProvider, ClassMethod: intent.request.Class.LBMethod,
 		Certificates: in.facts.Certificates, StoredCertificates: in.facts.StoredCertificates,
 	}
 }
@@ -164,9 +165,9 @@ func (in *inputs) listener() *listener.Input {
 func (in *inputs) adoption() *adoption.Balancer {
 	var families []v1.IPFamily
 	if b := in.facts.Balancer; b != nil {
-		families = address.FamiliesOf(b, in.intent.address.Families)
+		families = address.FamiliesOf(b, in.intent.request.Address.Families)
 	}
-	means := clients.FindMeans(in.facts, in.caps, families, in.intent.creation.vipGroups, in.intent.config.ManageSecurityGroups)
+	means := clients.FindMeans(in.facts, in.caps, families, in.intent.request.VIPGroups, in.intent.request.Config.ManageSecurityGroups)
 	return &adoption.Balancer{
 		Listeners: in.listener(), VIPFamilies: families, Exposed: in.facts.Exposed,
 		ListenersCanRestrictClients: means.Listeners, ManagedGroupEnforcesRanges: means.ManagedGroup,

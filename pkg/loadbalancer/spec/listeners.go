@@ -24,21 +24,21 @@ type builtListeners struct {
 func (in *inputs) buildListeners() (built builtListeners, report problem.Report) {
 	intent, forListener := in.intent, in.listener()
 	merger := kept.NewMerger(kept.Input{
-		Ports: intent.ports, Manual: intent.manualSettings, Existing: &in.existing, Capabilities: in.caps,
-		LastApplied: &intent.lastApplied, SerialAPICalls: intent.config.ProviderRequiresSerialAPICalls,
+		Ports: intent.request.Ports, Manual: intent.manualSettings, Existing: &in.existing, Capabilities: in.caps,
+		LastApplied: &intent.lastApplied, SerialAPICalls: intent.request.Config.ProviderRequiresSerialAPICalls,
 	})
 	metrics, report := in.buildMetricsListeners(forListener)
-	for _, l := range append(merger.MetricsListeners(intent.annotations.Invalid), metrics...) {
+	for _, l := range append(merger.MetricsListeners(intent.request.Annotations.Invalid), metrics...) {
 		built.pending = append(built.pending, members.Listener{Listener: l})
 	}
-	built.ports = make([]port.Effective, len(intent.ports))
-	for i, p := range lists.Pointers(intent.ports) {
-		if intent.oversized && in.existing.ByKey[p.Key] == nil {
+	built.ports = make([]port.Effective, len(intent.request.Ports))
+	for i, p := range lists.Pointers(intent.request.Ports) {
+		if intent.request.Oversized && in.existing.ByKey[p.Key] == nil {
 			continue
 		}
 		effective, problems := merger.Merge(p)
 		build := listener.Build
-		if intent.oversized { // only the members are updated
+		if intent.request.Oversized { // only the members are updated
 			build, problems = listener.Unchanged, nil
 		}
 		l, ofListener := build(forListener, effective)
@@ -46,13 +46,13 @@ func (in *inputs) buildListeners() (built builtListeners, report problem.Report)
 		if report.Add(ofListener); l == nil { // its certificate is missing
 			continue
 		}
-		if forbidden := intent.exemptions.CheckCertificates(&intent.config, l, in.facts.Certificates); len(forbidden) > 0 {
+		if forbidden := intent.request.Exemptions.CheckCertificates(&intent.request.Config, l, in.facts.Certificates); len(forbidden) > 0 {
 			report.Add(problem.Report{Problems: forbidden})
 			l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 		}
 		effective.ListenerProtocol, effective.PoolProtocol = l.Protocol, l.Pool.Protocol
 		built.ports[i] = effective
-		built.pending = append(built.pending, members.Listener{Listener: *l, Port: i, MonitorPort: effective.MonitorPort, Frozen: intent.oversized})
+		built.pending = append(built.pending, members.Listener{Listener: *l, Port: i, MonitorPort: effective.MonitorPort, Frozen: intent.request.Oversized})
 	}
 	slices.SortFunc(built.pending, func(a, b members.Listener) int { return a.Key().Compare(b.Key()) })
 	for i := 1; i < len(built.pending); i++ {

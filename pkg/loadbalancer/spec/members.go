@@ -1,8 +1,6 @@
 package spec
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,11 +13,11 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/members"
 	"underlay/pkg/loadbalancer/spec/internal/nodes"
 	"underlay/pkg/loadbalancer/spec/internal/port"
-	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/request"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// This file reads the settings of the members, and has what callers ask about them. Package members has the rules.
+// This file has what callers ask about the members. Package members has the rules.
 
 const (
 	// ReservedPerPool is the number of members for which a Service leaves room in each pool of the other Services on its
@@ -29,45 +27,6 @@ const (
 	MaxRejoinDelay = members.MaxRejoinDelay
 )
 
-// readMembers reads the settings of the members, and the Service's pods. It warns about endpoints that cloud.conf forbids.
-func readMembers(s annotation.Scope, in Input, class *config.LoadBalancerClass) (r members.Request, list nodes.List, report problem.Report) {
-	r = members.Request{
-		SubnetSetting: s.UUID(setting.MemberSubnetID, cmp.Or(class.MemberSubnetID, in.Config.MemberSubnetID)),
-		Limit:         MemberLimit(in.Service, in.Config), ConfiguredLimit: readMemberLimit(s, in.Config), PodRoutes: in.PodRoutes,
-		InvalidSelector: s.Invalid.Has(setting.NodeSelector), InvalidLimit: s.Invalid.Has(setting.MaxMemberNodes),
-	}
-	r.SubnetID = cmp.Or(r.SubnetSetting.Value, in.Config.SubnetID)
-	routesToPods := in.PodRoutes && UsesPodMembers(in.Service)
-	if routesToPods {
-		r.UnroutedPods = members.FindUnroutedPods(in.Service, in.Nodes, in.Endpoints)
-	}
-	if in.Config.Restricts(config.RestrictMembers) && UsesPodMembers(in.Service) {
-		in.Endpoints, report = members.InCluster(in.Endpoints, in.Nodes, in.ClusterCIDRs)
-	}
-	if slices.ContainsFunc(in.Service.Spec.Ports, func(p v1.ServicePort) bool { return !hasNodePort(p) }) {
-		r.Pods = members.PodsByPort(in.Endpoints)
-	}
-	list = nodes.Select(nodes.Input{
-		Nodes: in.Nodes, Selector: s.Labels(setting.NodeSelector, in.Config.NodeSelector), WithExcluded: routesToPods,
-		HasLocalPods: members.MayHaveLocalPods(in.Service, in.Endpoints),
-	})
-	return r, list, report
-}
-
-func readMemberLimit(s annotation.Scope, conf config.LoadBalancer) int {
-	return min(cmp.Or(s.Int(setting.MaxMemberNodes, conf.MaxMemberNodes).Value, members.NoLimit), members.NoLimit)
-}
-
-// MemberLimit returns the number of usable nodes at which the Service's pools are full. It is larger than any cluster
-// if the Service has no such limit.
-func MemberLimit(service *v1.Service, conf config.LoadBalancer) int {
-	if service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
-		return members.NoLimit
-	}
-	r := &annotation.Reader{Values: service.Annotations}
-	return readMemberLimit(r.Scope(), conf)
-}
-
 // Selects reports whether the Service's node selector matches the node.
 func Selects(service *v1.Service, conf config.LoadBalancer, n *v1.Node) bool {
 	r := &annotation.Reader{Values: service.Annotations}
@@ -75,7 +34,9 @@ func Selects(service *v1.Service, conf config.LoadBalancer, n *v1.Node) bool {
 }
 
 // LimitsNodes reports whether there are more nodes than the Service's limit.
-func (intent Intent) LimitsNodes() bool { return len(intent.nodes.Selected) > intent.members.Limit }
+func (intent Intent) LimitsNodes() bool {
+	return len(intent.request.Nodes.Selected) > intent.request.Members.Limit
+}
 
 // NeedsLocalEndpoints reports whether the caller must set Facts.LocalEndpoints before it calls Resolve.
 func (intent Intent) NeedsLocalEndpoints(f Facts) bool {
@@ -99,16 +60,6 @@ func MayBeLeftOut(service *v1.Service, n *v1.Node, now time.Time) bool {
 	return members.MayBeLeftOut(service, n, now)
 }
 
-// UsesPodMembers reports whether the Service has a port without a NodePort, as with allocateLoadBalancerNodePorts:
-// false. The members of such a port are pods instead of nodes.
-// Source: https://kubernetes.io/docs/concepts/services-networking/service/#load-balancer-nodeport-allocation
-func UsesPodMembers(service *v1.Service) bool {
-	return service.Spec.Type == v1.ServiceTypeLoadBalancer &&
-		slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return !hasNodePort(p) })
-}
-
-func hasNodePort(port v1.ServicePort) bool { return port.NodePort != 0 }
-
 // PodPort is a port of a Service whose members are pods.
 type PodPort struct {
 	// Targets maps each pod name to the pod's address and port, one per IP family. A pod is in the pool if at least one
@@ -124,12 +75,12 @@ type PodPort struct {
 func PodPorts(in Input) []PodPort {
 	intent, _ := Read(in) // the error is ignored, because an invalid Service still gets member updates
 	var all []PodPort
-	for _, p := range lists.Pointers(intent.ports) {
+	for _, p := range lists.Pointers(intent.request.Ports) {
 		if !p.UsesPodMembers {
 			continue
 		}
 		result := PodPort{Targets: map[string][]tree.Target{}, NeedsSecret: len(p.Secrets) > 0, Detection: p.Detection()}
-		for _, pod := range intent.members.Pods[p.Spec.Name] {
+		for _, pod := range intent.request.Members.Pods[p.Spec.Name] {
 			if pod.Weight > 0 {
 				result.Targets[pod.Name] = append(result.Targets[pod.Name], pod.Target)
 			}
@@ -142,9 +93,19 @@ func PodPorts(in Input) []PodPort {
 // WithoutStoppedPods updates the planned members of a port from newer EndpointSlices. It omits or drains the pods that no
 // longer serve, and adds none. The members are returned unchanged if they are nodes.
 func (intent Intent) WithoutStoppedPods(key tree.Key, planned []tree.Member, endpoints []*discovery.EndpointSlice, caps tree.Capabilities) []tree.Member {
-	p := lists.First(intent.ports, func(p port.Port) bool { return p.Key == key && p.UsesPodMembers })
+	p := lists.First(intent.request.Ports, func(p port.Port) bool { return p.Key == key && p.UsesPodMembers })
 	if p == nil {
 		return planned
 	}
 	return members.WithoutStoppedPods(p.Spec.Name, planned, endpoints, caps)
 }
+
+// MemberLimit returns the number of usable nodes at which the Service's pools are full. It is larger than any cluster
+// if the Service has no such limit.
+func MemberLimit(service *v1.Service, conf config.LoadBalancer) int {
+	return request.MemberLimit(service, conf)
+}
+
+// UsesPodMembers reports whether the Service is of type LoadBalancer and has a port without a NodePort, whose members are
+// pods.
+func UsesPodMembers(service *v1.Service) bool { return request.UsesPodMembers(service) }

@@ -2,38 +2,23 @@ package spec
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/hex"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/pkg/loadbalancer/setting"
+	"underlay/pkg/loadbalancer/spec/internal/request"
 	"underlay/pkg/loadbalancer/tree"
 )
 
 // Replace is the annotation that requests a replacement of the load balancer.
 var Replace = setting.Prefix + setting.Replace
 
-// Request returns a digest of the Replace annotation's value, or "" if it is unset. Each new value is a new request to
-// replace the load balancer.
-func (in Input) Request() string { return requestDigest(in.Service.Annotations[Replace]) }
-
-const digestBytes = 8
-
-func requestDigest(value string) string {
-	if value = strings.TrimSpace(value); value == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(value))
-	return hex.EncodeToString(sum[:digestBytes])
-}
-
 // HasOpenRequest reports whether the user's request to replace load balancer b has yet to be carried out.
 func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
-	request := requestDigest(intent.annotations.Text(setting.Replace, "").Value)
-	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
+	digest := request.Digest(intent.request.Annotations.Text(setting.Replace, "").Value)
+	return digest != "" && !slices.Contains(intent.FulfilledRequests(b), digest)
 }
 
 // FulfilledRequests returns the digests of the Replace annotation values that have been acted on, oldest first.
@@ -45,7 +30,7 @@ func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 		decoded, err := hex.DecodeString(digest)
 		repeated := seen.Has(digest)
 		seen.Insert(digest)
-		return repeated || err != nil || len(decoded) != digestBytes
+		return repeated || err != nil || len(decoded) != request.DigestBytes
 	})
 }
 
@@ -58,8 +43,8 @@ func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
 
 // Like returns a copy of the intent that creates a load balancer with the provider, flavor and availability zone of b.
 func (intent Intent) Like(b *tree.Balancer) Intent {
-	intent.creation.Provider.Value = b.Provider
-	intent.creation.Flavor.Value = b.FlavorID
-	intent.creation.Zone.Value = b.AvailabilityZone
+	intent.request.Creation.Provider.Value = b.Provider
+	intent.request.Creation.Flavor.Value = b.FlavorID
+	intent.request.Creation.Zone.Value = b.AvailabilityZone
 	return intent
 }

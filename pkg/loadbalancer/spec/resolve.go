@@ -11,6 +11,7 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/clients"
 	"underlay/pkg/loadbalancer/spec/internal/members"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/request"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -22,7 +23,7 @@ import (
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	intent = intent.withUpdatedManualSettings(f).withoutIPv6IfExposed(f)
 	var ofManual problem.Report
-	intent.manualSettings, ofManual = adoption.Validate(&intent.config, intent.manualSettings, intent.exemptions)
+	intent.manualSettings, ofManual = adoption.Validate(&intent.request.Config, intent.manualSettings, intent.request.Exemptions)
 	in := intent.inputs(f)
 
 	// These parts look at all ports of the Service, and decide which of them can be opened.
@@ -45,7 +46,10 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	desired.Selection = assigned.Selection
 	desired.AdmittedPorts, desired.Refusal = policy.AdmittedPorts, policy.Refusal
 	desired.SecurityGroup, desired.ClientLimit = enforced.SecurityGroup, enforced.ClientLimit
-	ofTags := in.addTags(&desired)
+	var ofTags problem.Report
+	if !intent.request.Oversized {
+		desired, ofTags = intent.request.Tags.Add(desired)
+	}
 	report = problem.Merge(report, ofPolicy, ofListeners, ofMembers, ofEnforcement, ofFloating, ofTags,
 		listeners.checkMonitors(in.caps, enforced.Listeners), address.CheckImmutable(in.immutable(&placement)), in.checkInvalidPlacement())
 	if slices.Contains(report.Problems, address.NoNodes) {
@@ -56,9 +60,9 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 
 // Needs returns which Neutron resources the caller must list before calling Resolve.
 func (intent Intent) Needs() Needs {
-	forMembers := intent.members.Needs(intent.nodes, intent.address.Families[0], intent.address.VIP.Subnet.Value != "")
-	forSecurityGroup := Needs{Subnets: intent.config.ManageSecurityGroups, Ports: intent.config.ManageSecurityGroups}
-	return intent.address.Needs().And(forMembers).And(forSecurityGroup)
+	forMembers := intent.request.Members.Needs(intent.request.Nodes, intent.request.Address.Families[0], intent.request.Address.VIP.Subnet.Value != "")
+	forSecurityGroup := Needs{Subnets: intent.request.Config.ManageSecurityGroups, Ports: intent.request.Config.ManageSecurityGroups}
+	return intent.request.Address.Needs().And(forMembers).And(forSecurityGroup)
 }
 
 // Checks returns which optional cloud state the caller should read for this Service. f must already contain the
@@ -77,7 +81,7 @@ func (intent Intent) Checks(f Facts) Checks {
 // address may be lost forever.
 func DesiredForDeletion(in Input) tree.Desired {
 	service := ServiceOf(in.Service)
-	port, _ := config.ParseUUID(cmp.Or(in.lastApplied().PortID.Value(), strings.TrimSpace(in.Service.Annotations[PortID])))
+	port, _ := config.ParseUUID(cmp.Or(request.LastApplied(in).PortID.Value(), strings.TrimSpace(in.Service.Annotations[PortID])))
 	return tree.Desired{
 		Balancer: tree.Balancer{VIP: tree.VIP{PortID: port}},
 		Cluster:  in.Cluster, Service: service, BalancerName: in.Cluster.BalancerName(service), Gone: true,

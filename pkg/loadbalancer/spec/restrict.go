@@ -10,20 +10,19 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/adoption"
 	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/restriction"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // allForbiddenValues returns the values that the restrict option of cloud.conf forbids, from the Service's annotations
 // and from the values that are saved in its load-balancer-settings annotation.
 func (intent *Intent) allForbiddenValues() (all []restriction.Value) {
-	for key, value := range intent.annotations.Values {
-		all = append(all, restriction.Forbidden(&intent.config, setting.NameOf(key), value)...)
+	for key, value := range intent.request.Annotations.Values {
+		all = append(all, restriction.Forbidden(&intent.request.Config, setting.NameOf(key), value)...)
 	}
 	for _, group := range intent.manualSettings.GroupByNameAndValue() {
-		all = append(all, restriction.Forbidden(&intent.config, group.Name, group.Value)...)
+		all = append(all, restriction.Forbidden(&intent.request.Config, group.Name, group.Value)...)
 	}
-	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.address.VIP.Subnet.Value { // address.Place may reuse this subnet
-		all = append(all, restriction.Forbidden(&intent.config, setting.SubnetID, previous)...)
+	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.request.Address.VIP.Subnet.Value { // address.Place may reuse this subnet
+		all = append(all, restriction.Forbidden(&intent.request.Config, setting.SubnetID, previous)...)
 	}
 	return all
 }
@@ -31,13 +30,6 @@ func (intent *Intent) allForbiddenValues() (all []restriction.Value) {
 // ConditionExempt is the type of the Service condition that lists the values that the Service is allowed to keep only
 // because it already uses them. The message is a JSON array. A Service without such values does not have the condition.
 const ConditionExempt = restriction.ConditionType
-
-// Using returns a copy of the input that includes actual, the Service's existing cloud resources. Read then accepts the
-// values that these resources already use, even if the restrict option of cloud.conf forbids the values.
-func (in Input) Using(actual tree.Actual) Input {
-	in.actual = actual
-	return in
-}
 
 // HadAddress reports whether the status of a Service proves that the Service has used the address. It ignores the
 // LoadBalancerAddress annotation, which users can write.
@@ -50,6 +42,6 @@ func HadAddress(service *v1.Service, address string) bool {
 // the Service is allowed to keep only because it already uses them. It also lists floatingIPs, the addresses that the
 // Service keeps despite restrict=addresses in cloud.conf.
 func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
-	rejected := slices.Concat(intent.allForbiddenValues(), adoption.InvalidValues(&intent.config, intent.manualSettings))
-	return intent.exemptions.Condition(rejected, floatingIPs)
+	rejected := slices.Concat(intent.allForbiddenValues(), adoption.InvalidValues(&intent.request.Config, intent.manualSettings))
+	return intent.request.Exemptions.Condition(rejected, floatingIPs)
 }

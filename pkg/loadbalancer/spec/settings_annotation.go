@@ -6,13 +6,10 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
-	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/address"
 	"underlay/pkg/loadbalancer/spec/internal/adoption"
-	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/clients"
 	"underlay/pkg/loadbalancer/spec/internal/members"
-	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -21,51 +18,6 @@ import (
 // The record distinguishes these settings from values that were set directly in Octavia: a recorded setting is reset
 // once the Service stops requesting it, whereas other values are kept. If the annotation is missing, nothing is reset,
 // so the controller writes the annotation even if it has no entries. Package stored defines the format.
-
-// lastApplied parses the load-balancer-settings annotation. The entries that the controller last wrote take precedence,
-// because a user might since have applied a manifest with a missing or outdated annotation.
-func (in Input) lastApplied() stored.Settings {
-	annotated := in.Service.Annotations[setting.LoadBalancerSettings]
-	if in.Settings == "" || in.Settings == annotated {
-		return stored.Parse(annotated)
-	}
-	return stored.Parse(annotated).Merge(stored.Parse(in.Settings))
-}
-
-// settingsToRecord returns the entries of the load-balancer-settings annotation that do not depend on the cloud's
-// state.
-func (intent *Intent) settingsToRecord(annotations map[string]string) (all stored.Settings) {
-	resettable := map[stored.AnnotationKey]string{}
-	for key, text := range annotations {
-		if setting.NeedsResetOnRemoval(setting.NameOf(key)) && text != "" {
-			resettable[annotation.StoredKey(key)] = text
-		}
-	}
-	all.AddAnnotations(resettable)
-	if len(intent.creation.tags) > 0 {
-		all.Tags.Set(stored.ListOf(intent.creation.tags))
-	}
-	intent.addedTags.record(&all)
-	intent.recordProtections(&all)
-	if intent.members.SubnetSetting.Value != "" {
-		all.MemberSubnetID.Set(intent.members.SubnetSetting.Value)
-	}
-	if intent.config.ManageSecurityGroups {
-		all.ManageSecurityGroups.Set(stored.On)
-	}
-	return all
-}
-
-const manageGroupsKey = "manage-security-groups"
-
-// warnAboutLeftoverSecurityGroup warns that the Service's security group remains on the nodes, if
-// manage-security-groups was turned off since the last reconcile.
-func (intent *Intent) warnAboutLeftoverSecurityGroup() {
-	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
-		intent.report.Warn(problem.SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
-			"to remove it earlier, see docs/reference/events.md#securitygroupstays", manageGroupsKey, owner.SecurityGroupName(intent.service))
-	}
-}
 
 // Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. complete is false if
 // the reconcile did not apply everything. The previous entries are then kept, because their settings might still have
@@ -90,8 +42,8 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	} else if len(intent.manualSettings) == 0 {
 		intent.manualSettings = nil
 	}
-	all.SetManualSettings(intent.namespacedName(), intent.manualSettings)
-	all.NotedPorts = adoption.NotedPorts(intent.ports, intent.manualSettings)
+	all.SetManualSettings(intent.service.String(), intent.manualSettings)
+	all.NotedPorts = adoption.NotedPorts(intent.request.Ports, intent.manualSettings)
 	all.SharedWith.Remove()
 	switch {
 	case actual.Balancer == nil:
@@ -123,7 +75,7 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 	if origin.EarlierRequests != "" {
 		applied.EarlierRequests.Set(stored.ListOf(origin.EarlierRequests.Items()))
 	}
-	*applied = applied.Merge(address.RecordImmutable(intent.address, intent.creation.Creation, &intent.lastApplied, actual))
+	*applied = applied.Merge(address.RecordImmutable(intent.request.Address, intent.request.Creation, &intent.lastApplied, actual))
 }
 
 // SettingsAhead returns the load-balancer-settings annotation to write before modifying a load balancer, or "" if no write
@@ -132,12 +84,12 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 //   - Allowed CIDRs that an operator set would be lost when their listener is deleted.
 //   - A port that serves without a protection could be taken for a new one while its listener is recreated.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
-	firstRecordOfPorts := intent.hasIngress && !intent.lastApplied.Exists() && intent.applied.AdmittedPorts.HasValue()
+	firstRecordOfPorts := intent.request.HasIngress && !intent.lastApplied.Exists() && intent.applied.AdmittedPorts.HasValue()
 	if intent = intent.withManualSettingsFromActual(actual); intent.adopting || firstRecordOfPorts {
 		return intent.Settings(actual, false)
 	}
 	next := intent.lastAppliedWithManualCIDRs()
-	if intent.hasIngress && next.Exists() {
+	if intent.request.HasIngress && next.Exists() {
 		next.AdmittedPorts = cmp.Or(intent.applied.AdmittedPorts, next.AdmittedPorts)
 		if source.RestrictsIPv4(&intent.applied) {
 			next.OpenIPv4Ports = intent.applied.OpenIPv4Ports
@@ -157,14 +109,14 @@ func (intent Intent) SettingsAhead(actual tree.Actual) string {
 // It removes no entry: if the Service is invalid, the intent is incomplete, and can lack entries that are still needed.
 func (intent *Intent) lastAppliedWithManualCIDRs() stored.Settings {
 	next := intent.lastApplied
-	notes := next.ManualSettingsFor(intent.namespacedName())
+	notes := next.ManualSettingsFor(intent.service.String())
 	if notes == nil {
 		return next
 	}
 	for port, allowed := range intent.manualSettings.AllowedCIDRsByPort() {
 		notes[stored.ManualSettingKey{Name: stored.SourceRanges, Port: port}] = allowed
 	}
-	next.SetManualSettings(intent.namespacedName(), notes)
+	next.SetManualSettings(intent.service.String(), notes)
 	if intent.applied.SourceRanges.HasValue() {
 		next.SourceRanges = intent.applied.SourceRanges
 	}
@@ -172,10 +124,6 @@ func (intent *Intent) lastAppliedWithManualCIDRs() stored.Settings {
 		next.GlobalIPv6.Set(stored.Confined)
 	}
 	return next
-}
-
-func (intent *Intent) namespacedName() string {
-	return intent.service.Namespace + "/" + intent.service.Name
 }
 
 // Recording returns a copy of the intent whose Settings method also returns the entries of the load-balancer-settings
@@ -191,11 +139,11 @@ func (intent Intent) Recording(f Facts) Intent {
 	in := intent.inputs(f)
 	placement := in.place()
 	var backends []members.Backend
-	if intent.address.Internal && placement.MayBeGlobalIPv6 {
+	if intent.request.Address.Internal && placement.MayBeGlobalIPv6 {
 		backends, _ = members.Find(in.members(placement)) // Resolve reports the warnings
 	}
 	intent.applied = intent.applied.
-		Merge(address.RecordFloatingRequest(intent.address, placement, f)).
+		Merge(address.RecordFloatingRequest(intent.request.Address, placement, f)).
 		Merge(members.Record(in.members(placement))).
 		Merge(clients.Record(in.clients(placement, backends)))
 	return intent

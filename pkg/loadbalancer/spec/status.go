@@ -17,17 +17,17 @@ import (
 // status is empty while there is no address to publish. In particular, an external Service that owns its load balancer
 // does not publish its private VIP while it waits for a floating IP.
 func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBalancerStatus {
-	if actual.Balancer != nil && intent.hostname != "" {
-		return &v1.LoadBalancerStatus{Ingress: []v1.LoadBalancerIngress{{Hostname: intent.hostname}}}
+	if actual.Balancer != nil && intent.request.Hostname != "" {
+		return &v1.LoadBalancerStatus{Ingress: []v1.LoadBalancerIngress{{Hostname: intent.request.Hostname}}}
 	}
 	intent = intent.withEffectiveProtocols(desired, actual)
 	style := address.IngressStyle{
-		IPMode: intent.ipMode, TerminatesTLS: port.AnyTerminatesTLS(intent.ports),
-		ProxyProtocol: slices.ContainsFunc(intent.ports, func(p port.Port) bool { return p.PoolProtocol.IsProxy() }),
-		UseHostname:   intent.config.EnableIngressHostname, HostnameSuffix: intent.config.IngressHostnameSuffix,
+		IPMode: intent.request.IPMode, TerminatesTLS: port.AnyTerminatesTLS(intent.request.Ports),
+		ProxyProtocol: slices.ContainsFunc(intent.request.Ports, func(p port.Port) bool { return p.PoolProtocol.IsProxy() }),
+		UseHostname:   intent.request.Config.EnableIngressHostname, HostnameSuffix: intent.request.Config.IngressHostnameSuffix,
 	}
 	status := &v1.LoadBalancerStatus{}
-	for _, ip := range address.Published(intent.address, desired, actual) {
+	for _, ip := range address.Published(intent.request.Address, desired, actual) {
 		status.Ingress = append(status.Ingress, style.Ingress(ip))
 	}
 	return status
@@ -36,16 +36,16 @@ func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBa
 // Address returns the first IP address of the Service, even if its status has a hostname instead. It returns "" while
 // there is no address.
 func (intent Intent) Address(desired tree.Desired, actual tree.Actual) string {
-	return cmp.Or(address.Published(intent.address, desired, actual)...)
+	return cmp.Or(address.Published(intent.request.Address, desired, actual)...)
 }
 
 // withEffectiveProtocols returns a copy of the intent with the protocols and IP mode from which to build the Service's
 // status. They can differ from what the annotations request, for example if a protocol was set directly in Octavia.
 func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Actual) Intent {
 	intent = intent.withManualSettingsFromActual(actual)
-	intent.ports = slices.Clone(intent.ports)
+	intent.request.Ports = slices.Clone(intent.request.Ports)
 	needsProxy := false
-	for _, p := range lists.Pointers(intent.ports) {
+	for _, p := range lists.Pointers(intent.request.Ports) {
 		l := desired.Balancer.Listener(p.Key)
 		if l != nil && l.Pool != nil && len(p.Secrets) == 0 {
 			p.ListenerProtocol = l.Protocol
@@ -54,7 +54,7 @@ func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Ac
 		needsProxy = needsProxy || p.PoolProtocol.IsProxy() || len(p.Secrets) > 0
 	}
 	if intent.manualSettings.HasServiceWideValue(setting.IPMode) && !needsProxy {
-		intent.ipMode = "vip"
+		intent.request.IPMode = "vip"
 	}
 	return intent
 }

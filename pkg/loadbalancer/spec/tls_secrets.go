@@ -13,8 +13,8 @@ import (
 // Secrets returns the sorted names of all TLS Secrets that the Service's ports use.
 func (intent Intent) Secrets() []string {
 	var all []string
-	for i := range intent.ports {
-		all = append(all, intent.ports[i].Secrets...)
+	for i := range intent.request.Ports {
+		all = append(all, intent.request.Ports[i].Secrets...)
 	}
 	return lists.Unique(all)
 }

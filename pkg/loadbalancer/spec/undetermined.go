@@ -6,8 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/loadbalancer/setting"
-	"underlay/pkg/loadbalancer/spec/internal/ips"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
+	"underlay/pkg/loadbalancer/spec/internal/request"
 	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
@@ -16,7 +16,8 @@ import (
 // subnet is invalid and a node has several addresses of one IP family.
 func MembersUndetermined(in Input, err error) bool {
 	subnetUnknown := problem.HasKey(err, setting.Prefix+setting.Class, setting.Prefix+setting.SubnetID, setting.Prefix+setting.MemberSubnetID)
-	return slices.ContainsFunc(in.Service.Spec.Ports, hasNodePort) && (problem.HasKey(err, setting.Prefix+setting.NodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, hasAmbiguousAddress))
+	hasNodePort := func(p v1.ServicePort) bool { return p.NodePort != 0 }
+	return slices.ContainsFunc(in.Service.Spec.Ports, hasNodePort) && (problem.HasKey(err, setting.Prefix+setting.NodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, request.HasAmbiguousAddress))
 }
 
 // RangesUndetermined reports whether an error of Read or Resolve makes it impossible to tell which sources are allowed
@@ -26,19 +27,4 @@ func RangesUndetermined(err error) bool {
 	return slices.ContainsFunc(problem.In(err), func(p problem.Problem) bool {
 		return p.Ranges == problem.RangesUnknown || p.Ranges == problem.RangesDependOnKey && slices.Contains(keys, p.Key)
 	})
-}
-
-// hasAmbiguousAddress reports whether an eligible node has several addresses, so that its member address depends on the
-// member subnet.
-func hasAmbiguousAddress(n *v1.Node) bool { return !Excluded(n) && hasMultipleInternalIPs(n) }
-
-// hasMultipleInternalIPs reports whether a node has several internal addresses of one family.
-func hasMultipleInternalIPs(n *v1.Node) bool {
-	count := map[v1.IPFamily]int{}
-	for _, a := range n.Status.Addresses {
-		if a.Type == v1.NodeInternalIP {
-			count[ips.FamilyOf(a.Address)]++
-		}
-	}
-	return count[v1.IPv4Protocol] > 1 || count[v1.IPv6Protocol] > 1
 }

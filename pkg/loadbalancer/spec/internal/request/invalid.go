@@ -1,8 +1,7 @@
-package spec
+package request
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -11,12 +10,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
-	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
-	"underlay/pkg/loadbalancer/tree"
 )
 
 // An invalid annotation normally affects only its own setting. The Service is parsed again without the annotation, and
@@ -29,23 +26,13 @@ var (
 	// exposureSettings control who can connect and whether traffic is encrypted. An invalid value makes the whole
 	// Service invalid.
 	exposureSettings = []string{setting.InternalLB, setting.SourceRanges, setting.VIPGroups, setting.Class, setting.BalancerID, setting.Protocol, setting.TLSContainer, setting.SNIContainers, setting.TLSSecrets}
-	// addressSettings select the address. An invalid value blocks the creation of a floating IP or load balancer.
-	addressSettings = []string{addressField, setting.BalancerIP, setting.FloatNetworkID, setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
-	// placementSettings select where the load balancer and its members are. An invalid value blocks the creation of a
+	// AddressSettings select the address. An invalid value blocks the creation of a floating IP or load balancer.
+	AddressSettings = []string{addressField, setting.BalancerIP, setting.FloatNetworkID, setting.FloatSubnetID, setting.FloatSubnet, setting.FloatSubnetTags}
+	// PlacementSettings select where the load balancer and its members are. An invalid value blocks the creation of a
 	// load balancer, because falling back to a default could put it in the wrong place for good, or send clients to the
 	// wrong nodes.
-	placementSettings = []string{setting.SubnetID, setting.NetworkID, setting.AdditionalSubnetID, setting.PortID, setting.MemberSubnetID, setting.Provider, setting.FlavorID, setting.Zone, setting.NodeSelector}
-	// tlsSecuritySettings control the strength of encryption. An invalid value blocks a port that starts or stops
-	// using TLS; see kept.Merger.Merge.
-	tlsSecuritySettings = setting.Names(func(row *setting.Row) bool { return row.Importance == setting.Protective })
+	PlacementSettings = []string{setting.SubnetID, setting.NetworkID, setting.AdditionalSubnetID, setting.PortID, setting.MemberSubnetID, setting.Provider, setting.FlavorID, setting.Zone, setting.NodeSelector}
 )
-
-// HeldBack returns an error that joins a Problem for each setting that is left unchanged because its value is invalid.
-// It returns nil if there is none.
-func (intent Intent) HeldBack() error {
-	all := problem.Problems(slices.Collect(maps.Values(intent.annotations.Invalid)))
-	return all.Join()
-}
 
 // serviceWithoutInvalidValues returns a copy of the Service without the invalid values. If the load-balancer-ip
 // annotation is invalid, it also clears spec.loadBalancerIP, which must not take effect in the annotation's place.
@@ -74,8 +61,8 @@ func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 	case name == setting.SourceRanges:
 		return len(in.Service.Spec.LoadBalancerSourceRanges) > 0 // the field overrides the annotation
 	case name == setting.SubnetID, name == setting.MemberSubnetID:
-		return r.HasIngress && !slices.ContainsFunc(in.Nodes, hasAmbiguousAddress)
-	case slices.Contains(slices.Concat(addressSettings, placementSettings, tlsSecuritySettings), name):
+		return r.HasIngress && !slices.ContainsFunc(in.Nodes, HasAmbiguousAddress)
+	case slices.Contains(slices.Concat(AddressSettings, PlacementSettings, setting.ProtectiveNames()), name):
 		return r.HasIngress
 	default:
 		return !slices.Contains(exposureSettings, name)
@@ -83,41 +70,40 @@ func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 }
 
 // keepValuesOfInvalidAnnotations warns about each invalid annotation, and gives its setting the previous value. It
-// restores only Service-wide settings; package kept restores those of the ports.
-func (intent *Intent) keepValuesOfInvalidAnnotations(invalid annotation.Invalid) {
+// restores only Service-wide settings; packages kept and tags restore the others.
+func (r *Request) keepValuesOfInvalidAnnotations() (report problem.Report) {
+	invalid, last := r.Annotations.Invalid, &r.Annotations.LastApplied
 	preserved := map[stored.AnnotationKey]string{}
 	for key, p := range invalid {
-		intent.report.Warn(problem.SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
-		if value, found := intent.lastApplied.Annotation(annotation.StoredKey(key)); found {
+		report.Warn(problem.SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
+		if value, found := last.Annotation(annotation.StoredKey(key)); found {
 			preserved[annotation.StoredKey(key)] = value
 		}
 	}
-	intent.applied.AddAnnotations(preserved)
+	r.Record.AddAnnotations(preserved)
 	if invalid.Has(setting.KeepFloatingIP) {
-		intent.keepFloatingIP = true
-	}
-	if invalid.Has(setting.Tags) {
-		// While the tags annotation is invalid, the load balancer keeps its tags: this adds none, and obsoleteTags
-		// removes none.
-		intent.creation.tags = nil
-	}
-	for _, name := range lists.Filter(tagAnnotations, invalid.Has) {
-		intent.addedTags[name], _ = parseTags(string(storedTagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
+		r.KeepFloatingIP = true
 	}
 	if invalid.Has(setting.MemberSubnetID) {
-		intent.members.SubnetSetting.Value = intent.lastApplied.MemberSubnetID.Value()
-		intent.members.SubnetID = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.members.SubnetID)
+		r.Members.SubnetSetting.Value = last.MemberSubnetID.Value()
+		r.Members.SubnetID = cmp.Or(last.MemberSubnetID.Value(), r.Members.SubnetID)
 	}
 	if invalid.Has(setting.SubnetID) {
-		intent.address.VIP.Subnet.Value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.address.VIP.Subnet.Value)
+		r.Address.VIP.Subnet.Value = cmp.Or(last.SubnetID.Value(), r.Address.VIP.Subnet.Value)
 	}
-	derived := intent.config.EnableIngressHostname && strings.HasSuffix(intent.publishedIngress.Hostname, intent.config.IngressHostnameSuffix)
+	derived := r.Config.EnableIngressHostname && strings.HasSuffix(r.PublishedIngress.Hostname, r.Config.IngressHostnameSuffix)
 	if invalid.Has(setting.PublishedHostname) && !derived {
-		intent.hostname = intent.publishedIngress.Hostname
+		r.Hostname = r.PublishedIngress.Hostname
 	}
 	if invalid.Has(setting.IPMode) {
-		intent.ipMode = intent.publishedIPMode()
+		r.IPMode = r.PublishedIPMode()
 	}
+	return report
+}
+
+// PublishedIPMode returns the IP mode in the Service's status, spelled as in the ip-mode annotation, or "".
+func (r *Request) PublishedIPMode() string {
+	return strings.ToLower(string(ptr.Deref(r.PublishedIngress.IPMode, "")))
 }
 
 func describeEffectOfInvalidValue(key string) string {
@@ -129,11 +115,6 @@ func describeEffectOfInvalidValue(key string) string {
 	default:
 		return "the setting is not changed"
 	}
-}
-
-// publishedIPMode returns the IP mode in the Service's status, spelled as in the ip-mode annotation, or "".
-func (intent *Intent) publishedIPMode() string {
-	return strings.ToLower(string(ptr.Deref(intent.publishedIngress.IPMode, "")))
 }
 
 // whitespaceSensitiveKeys are the on/off annotations that kubernetes/cloud-provider-openstack ignores if their value
@@ -150,29 +131,14 @@ func isIgnoredForWhitespace(in Input, key string) bool {
 	if !padded || len(in.Service.Status.LoadBalancer.Ingress) == 0 {
 		return false
 	}
-	if key == setting.InternalLB && (trimmed != "true" || !isPublicIP(ShownAddress(in.Service))) {
+	if key == setting.InternalLB && (trimmed != "true" || !IsPublicIP(PublishedAddresses(in.Service)[v1.IPv4Protocol])) {
 		return false
 	}
-	return in.lastApplied().WasIgnoredForWhitespace(key, annotation.StoredKey(key))
+	return LastApplied(in).WasIgnoredForWhitespace(key, annotation.StoredKey(key))
 }
 
-func isPublicIP(text string) bool {
+// IsPublicIP reports whether text is an IP address outside the private ranges.
+func IsPublicIP(text string) bool {
 	address, err := netip.ParseAddr(text)
 	return err == nil && !address.IsPrivate()
-}
-
-// buildStillPublicWarning returns a warning if the Service is still public because its
-// openstack-internal-load-balancer annotation is invalid. Otherwise it returns nil.
-func (intent *Intent) buildStillPublicWarning(actual tree.Actual) []problem.Notice {
-	invalid := lists.First(intent.annotations.Problems, func(p problem.Problem) bool { return p.Key == setting.InternalLB })
-	if invalid == nil || actual.Balancer == nil {
-		return nil
-	}
-	floating := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
-	vips := lists.Map(actual.Balancer.VIPs(), func(vip tree.VIP) string { return vip.Address })
-	address := cmp.Or(append(floating, lists.Filter(vips, isPublicIP)...)...)
-	if address == "" {
-		return nil
-	}
-	return []problem.Notice{{Reason: problem.SettingHeldBack, Message: fmt.Sprintf("%v. The Service is currently public at %s, and new ports are not added until this is fixed", *invalid, address)}}
 }

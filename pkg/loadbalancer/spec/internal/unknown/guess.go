@@ -1,4 +1,4 @@
-package spec
+package unknown
 
 import (
 	"cmp"
@@ -16,9 +16,9 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
-// unknownAnnotation is a Service-wide annotation that has no effect, but seems to be meant for this controller,
+// unknownKey is a Service-wide annotation that has no effect, but seems to be meant for this controller,
 // or protects the Service on another cloud.
-type unknownAnnotation struct {
+type unknownKey struct {
 	key string
 	// intended is the key of the annotation that the user probably means, or "".
 	intended string
@@ -45,20 +45,20 @@ var serviceWideKeys = sync.OnceValue(func() map[string]string {
 
 var serviceWideNames = sync.OnceValue(func() []string { return slices.Sorted(maps.Keys(serviceWideKeys())) })
 
-// findUnknownAnnotations returns the Service's unknown Service-wide annotations, sorted by key. It omits those of other
+// findAnnotations returns the Service's unknown Service-wide annotations, sorted by key. It omits those of other
 // programs: external-dns, for example, also has an annotation named hostname.
-func findUnknownAnnotations(service *v1.Service) (found []unknownAnnotation) {
+func findAnnotations(service *v1.Service) (found []unknownKey) {
 	found = findProtectionsOfOtherProviders(service.Annotations)
 	for key, value := range service.Annotations {
 		_, _, perPort := setting.SplitPortKey(key)
 		if perPort || serviceWideKeys()[path.Base(key)] == key || !mayBeOurKey(key) {
 			continue
 		}
-		if a := interpretUnknownAnnotation(key, value); strings.HasPrefix(key, setting.Prefix) || a.intended != "" || a.meant != "" {
+		if a := interpret(key, value); strings.HasPrefix(key, setting.Prefix) || a.intended != "" || a.meant != "" {
 			found = append(found, a)
 		}
 	}
-	slices.SortFunc(found, func(a, b unknownAnnotation) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(found, func(a, b unknownKey) int { return strings.Compare(a.key, b.key) })
 	return found
 }
 
@@ -100,11 +100,11 @@ func nearestKey(name string) string {
 	return serviceWideKeys()[config.Misspelled(name, serviceWideNames())]
 }
 
-// interpretUnknownAnnotation guesses what an annotation means. The policy in manifests/admission-policy/keep-floatingip
+// interpret guesses what an annotation means. The policy in manifests/admission-policy/keep-floatingip
 // must reject each key for which it sets keepsFloatingIP.
-func interpretUnknownAnnotation(key, value string) unknownAnnotation {
+func interpret(key, value string) unknownKey {
 	name := path.Base(key)
-	a := unknownAnnotation{key: key, intended: exactKeyForName(name)}
+	a := unknownKey{key: key, intended: exactKeyForName(name)}
 	known := cmp.Or(a.intended, nearestKey(name))
 	name = path.Base(cmp.Or(known, name))
 	words := config.SplitName(name)

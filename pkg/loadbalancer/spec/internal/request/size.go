@@ -1,4 +1,4 @@
-package spec
+package request
 
 import (
 	"fmt"
@@ -57,14 +57,14 @@ func (r *reader) checkSize(in *Input) {
 }
 
 // checkNodeMemberCount rejects a Service whose ports and nodes would result in too many members.
-func (r *reader) checkNodeMemberCount(intent *Intent) {
+func (r *reader) checkNodeMemberCount(request *Request) {
 	ports := 0
-	for i := range intent.ports {
-		if !intent.ports[i].UsesPodMembers {
+	for i := range request.Ports {
+		if !request.Ports[i].UsesPodMembers {
 			ports++
 		}
 	}
-	nodes := min(len(intent.nodes.Selected), intent.members.Limit)
+	nodes := min(len(request.Nodes.Selected), request.Members.Limit)
 	if members := ports * nodes; members > maxMembers {
 		r.rejectOversized("choose fewer nodes with "+setting.NodeSelector+", or split it into several Services",
 			"%d ports with %d nodes each result in %d members, and the limit is %d", ports, nodes, members, maxMembers)

@@ -1,4 +1,4 @@
-package spec
+package unknown
 
 import (
 	"encoding/json"
@@ -64,7 +64,7 @@ func enablesELBAccessList(_ string, all map[string]string) bool {
 
 // findProtectionsOfOtherProviders returns the annotations that would protect the Service on another cloud. It returns none
 // for a Service that is explicitly public.
-func findProtectionsOfOtherProviders(annotations map[string]string) (found []unknownAnnotation) {
+func findProtectionsOfOtherProviders(annotations map[string]string) (found []unknownKey) {
 	if strings.TrimSpace(annotations[setting.InternalLB]) == "false" {
 		return nil
 	}
@@ -73,7 +73,7 @@ func findProtectionsOfOtherProviders(annotations map[string]string) (found []unk
 		if config.IsOff(value) || !p.requests(value, annotations) {
 			continue
 		}
-		a := unknownAnnotation{key: p.Key, provider: p.Provider, meant: p.Meant,
+		a := unknownKey{key: p.Key, provider: p.Provider, meant: p.Meant,
 			advice: "list the clients in " + source.Field + ", or set " + setting.InternalLB + ` to "false" if the Service is meant to be public`}
 		if p.Meant == config.Internal {
 			a.intended, a.advice = setting.InternalLB, "set "+setting.InternalLB+` to "true", or to "false" if the Service is meant to be public`

@@ -1,4 +1,4 @@
-package spec
+package request
 
 import (
 	"encoding/json"
@@ -11,13 +11,14 @@ import (
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/annotation"
 	"underlay/pkg/loadbalancer/spec/internal/restriction"
+	"underlay/pkg/loadbalancer/spec/internal/tags"
 )
 
 // maxRecordedBytes limits the total size of the annotations that are copied into the LoadBalancerSettings annotation.
 // Kubernetes allows 256 KiB for all annotations of an object.
 const maxRecordedBytes = 96 << 10
 
-// reader parses the annotations of one Service into an Intent.
+// reader parses the annotations of one Service into a Request.
 type reader struct {
 	*annotation.Reader
 	exemptions restriction.Exemptions
@@ -34,7 +35,7 @@ func (r *reader) sanitizeAnnotations(in Input) {
 	texts, remainingBytes := make(map[string]string, len(r.Values)), maxRecordedBytes
 	for _, key := range slices.Sorted(maps.Keys(r.Values)) {
 		a, text, size := setting.ByName[setting.NameOf(key)], strings.TrimSpace(r.Values[key]), 0
-		if a.Name == setting.Tags || slices.Contains(tagAnnotations, a.Name) || setting.NeedsResetOnRemoval(a.Name) {
+		if tags.IsAnnotation(a.Name) || setting.NeedsResetOnRemoval(a.Name) {
 			encoded, _ := json.Marshal(text) // strings always marshal
 			size = len(key) + len(encoded)
 		}
