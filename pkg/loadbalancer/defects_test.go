@@ -197,7 +197,7 @@ func TestErrorStatus_BacksOff(t *testing.T) {
 		p := w.start()
 		w.service("web", nil)
 		pass(time.Hour)
-		if got := w.cloud.Count("POST /v2/lbaas/loadbalancers"); got < 2 || got > 8 {
+		if got := w.cloud.Count("POST /v2/lbaas/loadbalancers"); got < 2 || got > 15 {
 			t.Errorf("asked %d times in an hour", got)
 		}
 		w.cloud.FailLoadBalancerCreates(0)

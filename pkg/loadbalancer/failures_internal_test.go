@@ -139,7 +139,7 @@ func TestHandleStepFailure_ChoosesBackoff(t *testing.T) {
 		waits   bool
 		backoff time.Duration
 	}{
-		"creation is invalid":              {create, cloud.ErrInvalid, false, urgentCreateBackoff.First},
+		"creation is invalid":              {create, cloud.ErrInvalid, false, retry.Lacking.First},
 		"creation failed after a refusal":  {create, errors.Join(cloud.ErrInvalid, apply.ErrAfterRefusal), false, createBackoff.First},
 		"address is taken":                 {create, cloudapi.ErrAddressTaken, false, createBackoff.First},
 		"creation may still be running":    {create, cloud.ErrAmbiguous, true, 0},

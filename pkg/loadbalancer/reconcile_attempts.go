@@ -11,7 +11,6 @@ import (
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/internal/observe"
-	"underlay/pkg/loadbalancer/internal/replace"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
 )
@@ -38,11 +37,8 @@ var (
 	errLeftInError = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // starts with a proper noun
 	// probeBackoff spaces out the no-op updates that test whether an amphora responds.
 	// createBackoff applies after a possibly temporary failure to create a load balancer.
-	// urgentCreateBackoff is used instead of createBackoff if the Service is down: it has had an address, but has no
-	// load balancer.
-	probeBackoff        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
-	createBackoff       = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
-	urgentCreateBackoff = retry.Schedule{First: replace.UrgentBackoff.First, Limit: 5 * time.Minute}
+	probeBackoff  = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
+	createBackoff = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 )
 
 // attempts tracks the steps that one reconcile has tried, in order to limit retries.

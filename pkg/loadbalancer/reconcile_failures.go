@@ -92,15 +92,15 @@ func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, observed
 	unanswered := errors.Is(err, cloud.ErrAmbiguous)
 	unansweredRetry := unanswered && failures+r.attempts.replans[key] > 0
 	mayLeakPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
-	isDown := assign.Served(observed.Kube.Service)
+	isDown := assign.Served(observed.Kube.Service) // the Service has had an address, but has no load balancer
 	schedule := retry.ScheduleOf(err)
 	switch lacking := schedule == retry.Lacking; {
 	case mayLeakPort:
 		schedule = createBackoff
 	case isDown && lacking:
-		schedule = replace.UrgentBackoff
+		schedule = replace.Schedule(true)
 	case isDown && (unansweredRetry || schedule == retry.Invalid):
-		schedule = urgentCreateBackoff
+		schedule = retry.Lacking
 	case unansweredRetry, lacking:
 		schedule = createBackoff
 	}

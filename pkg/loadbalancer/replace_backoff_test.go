@@ -317,7 +317,7 @@ func TestBuilds_PaceFollowsUrgency(t *testing.T) {
 			w.cloud.SetLoadBalancerStatus(id, "ERROR")
 			w.join(2)
 		}, 18, 21},
-		"the Service is new": {func(w *fixture, _ string) { w.service("new", nil) }, 2, 3},
+		"the Service is new": {func(w *fixture, _ string) { w.service("new", nil) }, 3, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
@@ -331,4 +331,45 @@ func TestBuilds_PaceFollowsUrgency(t *testing.T) {
 			})
 		})
 	}
+}
+
+// No load balancer starts, as with a flavor that fits no host. Each attempt makes Octavia boot an amphora.
+func TestBuilds_FailingAttemptsAreFewAndLeakNothing(t *testing.T) {
+	skip.Slow(t)
+	for name, begin := range map[string]func(w *fixture){
+		"a request":     func(w *fixture) { requestReplacement(w, w.balancer("web").ID) },
+		"a new Service": func(w *fixture) { w.service("new", nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+				ports := len(w.cloud.Ports())
+				w.cloud.FailLoadBalancerCreates(1000)
+				w.cloud.ResetCalls()
+				begin(w)
+				if pass(time.Hour); w.creates() < 12 || w.creates() > 15 {
+					t.Errorf("got %d creates in the first hour, want 12 to 15", w.creates())
+				}
+				if balancers, added := len(w.cloud.LoadBalancers()), len(w.cloud.Ports())-ports; balancers > 2 || added > 2 {
+					t.Errorf("got %d load balancers and %d new ports, want only those of one attempt", balancers, added)
+				}
+			})
+		})
+	}
+}
+
+// Both repairs are urgent, there is quota for one of them, and the one that has it can never succeed.
+func TestBuilds_FailingRepairLeavesQuotaToOthers(t *testing.T) {
+	skip.Slow(t)
+	inZones(t, []string{"web"}, func(t *testing.T, w *fixture) {
+		w.service("test", annotate("availability-zone", "az2"))
+		w.settle(5 * time.Minute)
+		w.cloud.SetLoadBalancerQuota("", "load_balancer", 3)
+		w.cloud.SetZoneBootFault("az2", simulator.BootWithoutAgent)
+		w.cloud.ResetCalls()
+		w.failFailover(w.balancer("test").ID)
+		w.within(20*time.Minute, "the first attempt begins", func() bool { return w.creates() == 1 })
+		old := w.balancer("web").ID
+		w.failFailover(old)
+		w.within(16*time.Minute, "the other load balancer is replaced", func() bool { return w.inUse("web").ID != old })
+	})
 }

@@ -15,6 +15,8 @@ import (
 const (
 	// failurePause is the minimum time between a failed attempt to create a replacement and the next attempt.
 	failurePause = 15 * time.Second
+	// maxUrgentDelay is the longest time between two attempts for a Service that may be down.
+	maxUrgentDelay = time.Minute
 	// createBackoffResetAfter is the time without an attempt after which the backoff is reset.
 	createBackoffResetAfter = 30 * time.Minute
 	// stalledAttemptTimeout is how long to wait for an unfinished replacement before creating another one. It matches the
@@ -26,15 +28,18 @@ const (
 	slowAttemptThreshold = 3 * time.Minute
 )
 
-// These schedules space out the attempts to create a replacement load balancer:
-//   - UrgentBackoff applies if the Service might be down.
-//   - repairReplaceBackoff applies if the old load balancer still serves traffic.
-//   - neverServedBackoff applies if the Service has never had an address.
-var (
-	UrgentBackoff        = retry.Schedule{First: failurePause, Limit: time.Minute}
-	repairReplaceBackoff = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
-	neverServedBackoff   = retry.Schedule{First: 5 * time.Minute, Limit: 9*time.Minute + 30*time.Second}
-)
+// Schedule returns the delays between the starts of failing attempts to replace or recreate a load balancer. They double
+// from 15 seconds to 5 minutes. Urgent attempts stop at maxUrgentDelay, and all others start there. Shorter delays for those
+// would not help: a replacement that the user requests to end an outage has to wait for a running attempt.
+func Schedule(urgent bool) retry.Schedule {
+	schedule := retry.Lacking
+	if urgent {
+		schedule.Limit = maxUrgentDelay
+	} else {
+		schedule.First = maxUrgentDelay
+	}
+	return schedule
+}
 
 // History is the in-memory record of a Service's attempts to create a replacement load balancer. The zero value is
 // ready to use.

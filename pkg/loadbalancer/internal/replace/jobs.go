@@ -201,8 +201,7 @@ func (j *jobPlanner) configureCandidateJob() *Job {
 // mayCreateReplacement reports whether the backoff and the limits allow the Service to create a replacement now.
 func (j *jobPlanner) mayCreateReplacement() bool {
 	a, observed := j.assessment, j.assessment.observed
-	history, limiter := a.history, j.replacer.limiter
-	restores := a.shouldRequestOriginalVIP()
+	history, restores := a.history, a.shouldRequestOriginalVIP()
 	if a.candidate != nil {
 		left := stalledAttemptTimeout - time.Since(history.beganAt)
 		if j.recheckAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
@@ -217,51 +216,57 @@ func (j *jobPlanner) mayCreateReplacement() bool {
 		// other port has time to take that address.
 		return true
 	}
-	service, neverStarted := observed.Kube.Service, a.evidence.State == repair.NeverStarted
-	var pause time.Duration
-	// After a failed attempt, pause so that other Services can use the quota that deleting the failed load balancer
-	// frees. Skip the pause if the Service's own load balancer never started: that one is deleted only when it is
-	// recreated, so a pause would free no quota, and the deletion itself takes long enough.
-	if !neverStarted {
-		pause = limiter.pauseAfterFailure(keyOf(service))
-	}
-	if wait := history.timeUntilNextAttempt(a.backoffSchedule(), pause); wait > 0 {
+	if wait := history.timeUntilNextAttempt(Schedule(a.isUrgent()), j.pauseAfterFailure()); wait > 0 {
 		j.recheckAfter(wait)
 		return false
 	}
-	if neverStarted && assign.Served(service) {
+	service := observed.Kube.Service
+	if a.evidence.State == repair.NeverStarted && assign.Served(service) {
 		// Bypass the limiter, because the Service's clients have no working load balancer at all.
 		return true
 	}
-	kind := a.replacement.kind()
-	pending := lists.Filter(observed.ProjectBalancers, func(b *tree.Balancer) bool {
-		if b.Provisioning != tree.PendingCreate || kindOf(b) != kind {
-			return false
-		}
-		replaces := b.Origin().Replaces
-		return replaces != "" && replaces != observed.BalancerID() && observed.Kube.Cluster.Marked(b.Tags, b.Description)
+	return j.replacer.limiter.allow(createRequest{
+		service: keyOf(service), kind: a.replacement.kind(),
+		othersPending: slices.ContainsFunc(observed.ProjectBalancers, j.holdsUpCreate),
+		anyAddress:    a.Action == repair.PrepareReplacement && !restores,
 	})
-	if a.Action == repair.PrepareReplacement {
-		// Creating a second load balancer does not affect clients, so it need not wait for the recreation of a deleted one.
-		pending = lists.Filter(pending, func(b *tree.Balancer) bool {
-			return slices.ContainsFunc(observed.ProjectBalancers, func(old *tree.Balancer) bool { return old.ID == b.Origin().Replaces })
-		})
-	}
-	return limiter.allow(keyOf(service), kind, lists.Map(pending, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.PrepareReplacement && !restores)
 }
 
-// backoffSchedule returns the backoff between attempts to create a replacement, which depends on how urgently the
-// Service needs one.
-func (a *Assessment) backoffSchedule() retry.Schedule {
-	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(a.history.err, cloud.ErrQuota)
-	switch {
-	case !assign.Served(a.replacement.services[0].Kube.Service):
-		return neverServedBackoff
-	case a.history.notCreated && (a.evidence.MayBeDown() || awaitsQuota):
-		return UrgentBackoff
+// isUrgent reports whether the Service has had an address, Octavia has rejected or could not start its last replacement,
+// and it may be down or its repair waits for quota.
+func (a *Assessment) isUrgent() bool {
+	return assign.Served(a.replacement.services[0].Kube.Service) && a.history.notCreated && (a.evidence.MayBeDown() || a.awaitsQuota())
+}
+
+func (a *Assessment) awaitsQuota() bool {
+	return a.evidence.State == repair.Broken && errors.Is(a.history.err, cloud.ErrQuota)
+}
+
+// pauseAfterFailure returns the minimum time between a failed attempt and the next. Deleting the failed load balancer
+// frees quota, and the pause lets other Services use it.
+func (j *jobPlanner) pauseAfterFailure() time.Duration {
+	switch a := j.assessment; {
+	case a.evidence.State == repair.NeverStarted:
+		return 0 // that load balancer is deleted only when it is recreated, so a pause would free no quota
+	case j.replacer.limiter.isQuotaAwaited() && !a.awaitsQuota():
+		return waiterTTL // longer than maxUrgentDelay, so that the waiting repair comes first
 	default:
-		return repairReplaceBackoff
+		return failurePause
 	}
+}
+
+// holdsUpCreate reports whether b is another Service's replacement, and this Service should see first whether it starts.
+func (j *jobPlanner) holdsUpCreate(b *tree.Balancer) bool {
+	a, observed := j.assessment, j.assessment.observed
+	if b.Provisioning != tree.PendingCreate || kindOf(b) != a.replacement.kind() || !observed.Kube.Cluster.Marked(b.Tags, b.Description) {
+		return false
+	}
+	replaces := b.Origin().Replaces
+	if replaces == "" || replaces == observed.BalancerID() || time.Since(j.replacer.inventory.FirstSeen(b.ID)) >= slowAttemptThreshold {
+		return false
+	}
+	// Creating a second load balancer does not affect clients, so it need not wait for the recreation of a deleted one.
+	return a.Action != repair.PrepareReplacement || slices.ContainsFunc(observed.ProjectBalancers, func(old *tree.Balancer) bool { return old.ID == replaces })
 }
 
 // hasTooManyUnusedBalancers reports whether unused load balancers from earlier attempts prevent creating another one.

@@ -1,12 +1,12 @@
 package replace
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -19,8 +19,6 @@ const (
 	// waiterTTL is how long the limiter remembers that a Service is waiting for its turn or for quota. A waiting Service
 	// retries before this time is over, which renews the entry.
 	waiterTTL = 90 * time.Second
-	// pendingTTL is how long the limiter remembers when a replacement entered PENDING_CREATE.
-	pendingTTL = 24 * time.Hour
 )
 
 // balancerKind groups load balancers by the settings that determine whether Octavia can start them. If creating one
@@ -55,87 +53,75 @@ func hasSamePortOrAddress(requested, old tree.VIP) bool {
 	return requested.Address == old.Address && requested.NetworkID == old.NetworkID
 }
 
-// createLimiter limits the concurrent creation of replacement load balancers. Replacements of the same balancerKind are
-// created one at a time, in order of arrival, until one of them becomes ACTIVE. After that, the limit is lifted for
-// that kind. Services are identified by namespace/name. The limiter is safe for concurrent use.
+// createLimiter is the limit on the creation of replacements: those of one balancerKind are created one at a time, in
+// order of arrival, unless one of them has just become ACTIVE. It also reserves freed VIPs and freed quota. Services are
+// identified by namespace/name. The limiter is safe for concurrent use.
 type createLimiter struct {
 	// wake is called for a waiting Service when it should call allow again.
 	wake func(service string)
 
 	mu sync.Mutex
+	// queue has the Services that wait for their turn or have it, in order of arrival.
+	queue []ticket
 	// lastSuccess records when a replacement of each kind last became ACTIVE. A failure removes the entry.
 	lastSuccess map[balancerKind]time.Time
-	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
-	pending map[string]time.Time
-	// waiting holds the Services whose last call to allow returned false, and granted holds those that got true.
-	waiting, granted map[string]limiterRequest
 	// addressFreedAt records when each Service deleted its load balancer in order to reuse the VIP.
 	addressFreedAt map[string]time.Time
-	// quotaExceededAt records, by Service, when its repair last failed because a quota was exceeded.
-	quotaExceededAt map[string]time.Time
+	// quotaExceededAt is when a repair last failed because of a quota. It is zero if a create has succeeded since.
+	quotaExceededAt time.Time
 }
 
-// limiterRequest is a Service's request to create a replacement, with the times of its first and last call to allow.
-type limiterRequest struct {
-	kind        balancerKind
-	first, last time.Time
+// ticket is a Service's place in the queue.
+type ticket struct {
+	service string
+	kind    balancerKind
+	waiting bool
+	expires time.Time
+}
+
+// createRequest describes the load balancer that a Service is about to create.
+type createRequest struct {
+	service string
+	kind    balancerKind
+	// othersPending is true if another Service's replacement of this kind is being created, and is not overdue.
+	othersPending bool
+	// anyAddress is true if Neutron picks the VIP, so that it might pick one that another Service has reserved.
+	anyAddress bool
 }
 
 func newCreateLimiter(wake func(service string)) *createLimiter {
-	return &createLimiter{
-		wake: wake, lastSuccess: map[balancerKind]time.Time{}, pending: map[string]time.Time{},
-		waiting: map[string]limiterRequest{}, granted: map[string]limiterRequest{},
-		addressFreedAt: map[string]time.Time{}, quotaExceededAt: map[string]time.Time{},
-	}
+	return &createLimiter{wake: wake, lastSuccess: map[balancerKind]time.Time{}, addressFreedAt: map[string]time.Time{}}
 }
 
-// allow reports whether the Service is allowed to create a load balancer now. pendingIDs are the replacements of this
-// kind that other Services are creating.
-//
-// anyAddress is true if the create lets Neutron pick the VIP. allow refuses such a create while another Service has
-// reserved a VIP with reserveFreedAddress, because Neutron might pick the reserved address.
-func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []string, anyAddress bool) bool {
+// allow reports whether the Service is allowed to create a load balancer now. Either way, it keeps the Service's place.
+func (l *createLimiter) allow(r createRequest) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.removeExpired()
-	ticket := limiterRequest{kind: kind, first: time.Now(), last: time.Now()}
-	if earlier := cmp.Or(l.waiting[service], l.granted[service]); earlier.kind == kind && !earlier.first.IsZero() {
-		ticket.first = earlier.first
+	l.queue = slices.DeleteFunc(l.queue, func(t ticket) bool { return t.service == r.service && t.kind != r.kind })
+	place := slices.IndexFunc(l.queue, func(t ticket) bool { return t.service == r.service })
+	if place < 0 {
+		place, l.queue = len(l.queue), append(l.queue, ticket{service: r.service, kind: r.kind})
 	}
-	busy := false
-	for _, id := range pendingIDs {
-		busy = time.Since(l.getOrSetPendingTime(id)) < slowAttemptThreshold || busy
+
+	isNext := !r.othersPending && !slices.ContainsFunc(l.queue[:place], func(t ticket) bool { return t.kind == r.kind })
+	_, works := l.lastSuccess[r.kind]
+	mayTakeAddress := r.anyAddress && hasOtherService(l.addressFreedAt, r.service)
+	allowed := (isNext || works) && !mayTakeAddress
+
+	ttl := waiterTTL
+	if allowed {
+		ttl = reservationTTL
 	}
-	for other, t := range l.granted {
-		busy = busy || other != service && t.kind == kind
-	}
-	for _, t := range l.waiting {
-		busy = busy || t.kind == kind && t.first.Before(ticket.first)
-	}
-	_, works := l.lastSuccess[kind]
-	mayTakeAddress := anyAddress && hasOtherService(l.addressFreedAt, service)
-	if busy && !works || mayTakeAddress {
-		delete(l.granted, service)
-		l.waiting[service] = ticket
-		return false
-	}
-	delete(l.waiting, service)
-	l.granted[service] = ticket
-	return true
+	l.queue[place].waiting, l.queue[place].expires = !allowed, time.Now().Add(ttl)
+	return allowed
 }
 
 // removeExpired removes the entries that are older than their TTL. The caller must hold l.mu.
 func (l *createLimiter) removeExpired() {
-	deleteExpiredEntries(l.lastSuccess, createSuccessTTL)
-	deleteExpiredEntries(l.pending, pendingTTL)
-	deleteExpiredEntries(l.addressFreedAt, reservationTTL)
-	deleteExpiredEntries(l.quotaExceededAt, waiterTTL)
-	maps.DeleteFunc(l.waiting, func(_ string, t limiterRequest) bool { return time.Since(t.last) > waiterTTL })
-	maps.DeleteFunc(l.granted, func(_ string, t limiterRequest) bool { return time.Since(t.last) > reservationTTL })
-}
-
-func deleteExpiredEntries[K comparable](times map[K]time.Time, age time.Duration) {
-	maps.DeleteFunc(times, func(_ K, at time.Time) bool { return time.Since(at) > age })
+	l.queue = slices.DeleteFunc(l.queue, func(t ticket) bool { return time.Now().After(t.expires) })
+	maps.DeleteFunc(l.lastSuccess, func(_ balancerKind, at time.Time) bool { return time.Since(at) > createSuccessTTL })
+	maps.DeleteFunc(l.addressFreedAt, func(_ string, at time.Time) bool { return time.Since(at) > reservationTTL })
 }
 
 func hasOtherService(services map[string]time.Time, service string) bool {
@@ -143,49 +129,34 @@ func hasOtherService(services map[string]time.Time, service string) bool {
 	return len(services) > 1 || len(services) == 1 && !own
 }
 
-// getOrSetPendingTime returns when the load balancer was first observed in PENDING_CREATE, and records the current time
-// if this is the first observation. The caller must hold l.mu.
-func (l *createLimiter) getOrSetPendingTime(id string) time.Time {
-	if l.pending[id].IsZero() {
-		l.pending[id] = time.Now()
-	}
-	return l.pending[id]
-}
-
-func (l *createLimiter) recordPending(id string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.getOrSetPendingTime(id)
-}
-
 func (l *createLimiter) recordSuccess(kind balancerKind) {
 	l.updateAndWake(func() bool { l.lastSuccess[kind] = time.Now(); return true })
 }
 
+// recordFailure sends the Service to the end of the queue, and lets only one Service at a time try this kind again.
 func (l *createLimiter) recordFailure(service string, kind balancerKind) {
 	l.updateAndWake(func() bool {
 		delete(l.lastSuccess, kind)
-		delete(l.granted, service)
+		l.queue = slices.DeleteFunc(l.queue, func(t ticket) bool { return t.service == service })
 		return true
 	})
 }
 
-func (l *createLimiter) recordQuotaExceeded(service string) {
+// setQuotaAwaited records that a repair has failed because of a quota, or that a create has shown that there is room.
+func (l *createLimiter) setQuotaAwaited(awaited bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.quotaExceededAt[service] = time.Now()
+	l.quotaExceededAt = time.Time{}
+	if awaited {
+		l.quotaExceededAt = time.Now()
+	}
 }
 
-// pauseAfterFailure returns how long the Service waits after a failed create. Deleting its failed load balancer frees
-// quota. If other Services are waiting for quota and this one is not, the pause is longer, so that they get it first.
-func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
+// isQuotaAwaited reports whether a repair waits for quota.
+func (l *createLimiter) isQuotaAwaited() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.removeExpired()
-	if _, waitsToo := l.quotaExceededAt[service]; !waitsToo && len(l.quotaExceededAt) > 0 {
-		return waiterTTL
-	}
-	return failurePause
+	return time.Since(l.quotaExceededAt) <= waiterTTL
 }
 
 // reserveFreedAddress keeps other Services from taking a VIP that this Service frees, by deleting a load balancer, in
@@ -198,25 +169,24 @@ func (l *createLimiter) reserveFreedAddress(service string) {
 }
 
 // recordCreateCall records that the Service has sent its create request. This ends the Service's VIP reservation (see
-// reserveFreedAddress) and its wait for quota.
+// reserveFreedAddress).
 func (l *createLimiter) recordCreateCall(service string) {
 	l.updateAndWake(func() bool {
 		_, had := l.addressFreedAt[service]
 		delete(l.addressFreedAt, service)
-		delete(l.quotaExceededAt, service)
 		return had && len(l.addressFreedAt) == 0
 	})
 }
 
 // updateAndWake calls change with the lock held, and wakes the waiting Services if change returns true.
 func (l *createLimiter) updateAndWake(change func() bool) {
-	var waiting []string
+	var waiting []ticket
 	l.mu.Lock()
 	if l.removeExpired(); change() {
-		waiting = slices.Sorted(maps.Keys(l.waiting))
+		waiting = lists.Filter(l.queue, func(t ticket) bool { return t.waiting })
 	}
 	l.mu.Unlock()
-	for _, service := range waiting {
-		l.wake(service)
+	for _, t := range waiting {
+		l.wake(t.service)
 	}
 }

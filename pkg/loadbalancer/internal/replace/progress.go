@@ -27,9 +27,6 @@ func (p *Replacer) RecordProgress(ctx context.Context, a *Assessment) (progress 
 	observed, history := a.observed, a.history
 	for _, b := range observed.Assigned.Standby {
 		p.requeueWhenNotPending(ctx, keyOf(observed.Kube.Service), b)
-		if b.Provisioning == tree.PendingCreate {
-			p.limiter.recordPending(b.ID)
-		}
 	}
 	if a.Reason == repair.NothingToDo && a.assessErr == nil && !observed.AwaitsBalancerCreation() {
 		history.forgetFailures()

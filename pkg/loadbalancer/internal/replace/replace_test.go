@@ -21,6 +21,7 @@ import (
 	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
@@ -74,7 +75,7 @@ func TestReplacer_MayCreateAtOriginalVIP(t *testing.T) {
 		f.repair.Decision = repair.Decision{Action: repair.PrepareReplacement, Reason: repair.RestoreAddress}
 		// The create must not queue behind that of another Service.
 		p := &Replacer{limiter: newCreateLimiter(nil)}
-		p.limiter.allow("shop/db", kindOf(f.old), nil, true)
+		p.limiter.allow(createRequest{service: "shop/db", kind: kindOf(f.old)})
 		return f.planner(p).mayCreateReplacement()
 	})
 }
@@ -554,7 +555,7 @@ func TestReplacer_WaitsForPendingCreate(t *testing.T) {
 			if !test.oldDeleted {
 				f.owner.ProjectBalancers = append(f.owner.ProjectBalancers, old)
 			}
-			p := &Replacer{limiter: newCreateLimiter(nil)}
+			p := New(Options{Inventory: inventory.New(nil)})
 			if got := f.planner(p).mayCreateReplacement(); got != test.want {
 				t.Errorf("got %t, want %t", got, test.want)
 			}

@@ -73,7 +73,7 @@ func (p *Replacer) recordCreateFailure(a *Assessment, err error) {
 	case rejected && a.Reason == repair.RestoreAddress:
 		history.addressRejections++
 	case errors.Is(err, cloud.ErrQuota) && a.evidence.State == repair.Broken:
-		p.limiter.recordQuotaExceeded(keyOf(a.observed.Kube.Service))
+		p.limiter.setQuotaAwaited(true)
 	}
 	history.beginAttempt(time.Now(), a.replacement.requested)
 	p.failAttempt(a, err)
@@ -88,6 +88,7 @@ func (p *Replacer) recordCompletedStep(job *Job, began time.Time, s step.Step) (
 		return true
 	case plan.CreateLoadBalancer:
 		p.limiter.recordCreateCall(keyOf(service))
+		p.limiter.setQuotaAwaited(false)
 		a.history.beginAttempt(began, a.evidence.Requested)
 		if a.history.addressRejections = 0; a.Action == repair.Recreate {
 			p.reportReplaced(a, "a new load balancer")
