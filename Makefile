@@ -201,14 +201,22 @@ test-full: ## Install what the tests below need, and run them (PARTS=)
 
 ##@ Tests without a cloud
 
+# The tests of a parent package also cover its parts: LOOP_PARTS, and the packages below spec.
+LOOP       := underlay/pkg/loadbalancer
+LOOP_PARTS := $(LOOP)/internal/observe,$(LOOP)/internal/replace,$(LOOP)/internal/report
+
 # Outside of CI, packages whose tests need disks are exempt from the minimum of coverage.
 NEED_DISKS = $(call importing,TestImports,XTestImports,underlay/internal/testing/disk)
-EXEMPT     = ^underlay/internal/testing/$(if $(CI),,$(subst $() ,,$(patsubst %,|^%$$,$(NEED_DISKS))))
+EXEMPT     = ^underlay/internal/testing/|^$(LOOP)/(internal/(observe|replace|report)$$|spec/internal/)$(if $(CI),,$(subst $() ,,$(patsubst %,|^%$$,$(NEED_DISKS))))
 
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
+COVER = $(NO_CLOUD) GOMAXPROCS=1 GOGC=300 nice -n 5 $(SUMMARY) --format=standard-quiet \
+	-- $(TEST_FLAGS) -count=1 -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover
+
 test-unit: ## All tests of packages; fails below 80 % coverage
-	@$(NO_CLOUD) GOMAXPROCS=1 GOGC=300 nice -n 5 $(SUMMARY) --format=standard-quiet \
-		-- $(TEST_FLAGS) -count=1 -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover $(UNIT) | \
+	@{ $(COVER) -coverpkg $(LOOP)/spec/... $(LOOP)/spec; \
+		$(COVER) $(filter-out $(LOOP) $(LOOP)/spec,$(UNIT)); \
+		$(COVER) -coverpkg $(LOOP),$(LOOP_PARTS) $(LOOP); } | \
 		go run ./hack/coverage -min 80 -only '^underlay/(cli|pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
 
 test-short: ## What make test leaves to CI: crashes, the race detector
