@@ -105,12 +105,21 @@ func (r *Reporter) setStatusAndAnnotations(ctx context.Context, p *servicePatch,
 		}
 		if observed.InvalidErr == nil {
 			stale := len(observed.Actual.Certificates) > len(certificates.Served(observed.Actual.Certificates, b))
-			r.settings = observed.Intent.Settings(observed.Actual, failure == nil && !stale)
-			p.annotate(service, spec.LoadBalancerSettings, &r.settings)
+			r.setSettings(p, observed.Intent.Settings(observed.Actual, failure == nil && !stale))
 		}
 	}
 	dropMisleadingAnnotations(observed, p, service, status)
 	return status
+}
+
+// setSettings remembers the load-balancer-settings annotation and adds it to the patch. It keeps a value that lacks only the
+// format, because that value may be from a manifest, which a GitOps tool would apply again after each write.
+func (r *Reporter) setSettings(p *servicePatch, settings string) {
+	if current := r.service.Annotations[spec.LoadBalancerSettings]; current != settings && current == stored.WithoutFormat(settings) {
+		settings = current
+	}
+	r.settings = settings
+	p.annotate(r.service, spec.LoadBalancerSettings, &settings)
 }
 
 // setStatus adds the load balancer status to the patch if it has changed, together with the record of any address that the

@@ -30,11 +30,10 @@ func (r *Reporter) savePreexistingSettings(ctx context.Context, observed *observ
 		r.events.Event(r.service, signals.ManualSettingsNoted, manual, fmt.Sprintf(
 			"Load balancer %s has settings that the Service does not specify, and keeps them: %s", observed.BalancerID(), manual))
 	}
-	r.settings = settings
 	var patch servicePatch
-	patch.annotate(r.service, spec.LoadBalancerSettings, &settings)
+	r.setSettings(&patch, settings)
 	r.tryPatchService(ctx, &patch)
-	r.settingsUnsaved = r.service.Annotations[spec.LoadBalancerSettings] != settings
+	r.settingsUnsaved = r.service.Annotations[spec.LoadBalancerSettings] != r.settings
 }
 
 // patchExemptCondition writes the condition spec.ConditionExempt. The condition lists the resources that cloud.conf

@@ -25,6 +25,13 @@ func ParseSharedWith(text string) string {
 	return Parse(text).SharedWith.Value()
 }
 
+// WithoutFormat returns a load-balancer-settings annotation without its Settings.Format entry.
+func WithoutFormat(text string) string {
+	s := Parse(text)
+	s.Format.Remove()
+	return s.String()
+}
+
 // String encodes s as the load-balancer-settings annotation, sorted by key.
 func (s Settings) String() string {
 	// Marshaling a map of strings cannot fail.
