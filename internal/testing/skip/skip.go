@@ -70,7 +70,7 @@ func UnlessLinux(t testing.TB, need string) {
 	}
 }
 
-// SlowVariable, if it is not empty, makes the slow tests run beside the quick ones.
+// SlowVariable makes the slow tests run beside the quick ones, if it is not empty.
 const SlowVariable = "UNDERLAY_SLOW"
 
 // Slow skips a test in make test, unless SLOW=1 is set. It is for tests that compute for some seconds, and that CI must run.

@@ -103,7 +103,8 @@ var (
 	Groups = []*Group{addressGroup, balancerGroup, listenerGroup, tlsGroup, poolGroup, monitorGroup}
 	// Annotations lists the annotations of all groups.
 	Annotations []Annotation
-	ByName      = map[string]Annotation{}
+	// ByName indexes Annotations.
+	ByName = map[string]Annotation{}
 	// Rows lists the settings that are fields of a listener, a pool or a monitor. RowByName indexes them.
 	Rows      []*Row
 	RowByName = map[string]*Row{}

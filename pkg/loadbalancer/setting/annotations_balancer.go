@@ -3,6 +3,7 @@ package setting
 // This file declares the annotations for addresses and networks, and for the load balancer as a whole. Each variable
 // holds the name of its annotation.
 
+// These annotations choose the addresses and networks.
 var (
 	InternalLB = addressGroup.declare(Annotation{Name: "service.beta.kubernetes.io/openstack-internal-load-balancer", FullKey: true, Kind: Bool, Default: "`internal-lb`", Upstream: true,
 		Meaning: "Create an internal load balancer, which has no floating IP. If `internal-lb` is true, a Service cannot override it or select an external network for its VIP."})
@@ -38,6 +39,7 @@ var (
 			"depend on the load balancer, for example for TLS termination."})
 )
 
+// These annotations apply to the load balancer as a whole.
 var (
 	Class = balancerGroup.declare(Annotation{Name: "class", Kind: Text, Upstream: true,
 		Meaning: "A `[LoadBalancerClass \"name\"]` of cloud.conf."})

@@ -25,6 +25,7 @@ var (
 	noCipherPattern   = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$))*$`)
 )
 
+// These annotations configure listeners.
 var (
 	Protocol = listenerGroup.declare(Annotation{Name: "protocol", Kind: Enum, Values: []string{"tcp", "udp", "sctp", "http", "https", "terminated-https"}, PerPort: true, OnlyPort: true, Default: "derived from the other annotations or the port",
 		Meaning: "The listener's protocol. `http` parses requests, `terminated-https` terminates TLS with the port's certificate and forwards HTTP, `https` passes TLS through, " +
@@ -80,6 +81,7 @@ var (
 	})
 )
 
+// These annotations configure TLS.
 var (
 	TLSContainer = tlsGroup.declareRow(Row{
 		Annotation: Annotation{Name: "default-tls-container-ref", Kind: Text, MaxLength: MaxTextLength, Certificate: true, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
@@ -143,6 +145,7 @@ var (
 	})
 )
 
+// These annotations configure pools and members.
 var (
 	Method = poolGroup.declareRow(Row{
 		Annotation: Annotation{Name: "lb-method", Kind: Enum, Values: []string{"ROUND_ROBIN", "LEAST_CONNECTIONS", "SOURCE_IP", "SOURCE_IP_PORT"}, PerPort: true, Default: "class, `lb-method`", Upstream: true,
@@ -158,6 +161,7 @@ var (
 			"0 makes all usable nodes members. A lower value removes no member: the pools shrink as their nodes leave."})
 )
 
+// These annotations configure health monitors.
 var (
 	EnableMonitor = monitorGroup.declare(Annotation{Name: "enable-health-monitor", Kind: Bool, PerPort: true, Default: "`create-monitor`; `true` with `externalTrafficPolicy: Local`", Upstream: true,
 		Meaning: "Enable health checks. With `externalTrafficPolicy: Local`, they query kube-proxy for local pods. " +
