@@ -105,8 +105,9 @@ var (
 	Annotations []Annotation
 	// ByName indexes Annotations.
 	ByName = map[string]Annotation{}
-	// Rows lists the settings that are fields of a listener, a pool or a monitor. RowByName indexes them.
-	Rows      []*Row
+	// Rows lists the settings that are fields of a listener, a pool or a monitor.
+	Rows []*Row
+	// RowByName indexes Rows.
 	RowByName = map[string]*Row{}
 )
 
