@@ -179,5 +179,6 @@ func ProtectiveNames() []string {
 // NeedsResetOnRemoval reports whether the setting must be reset explicitly when its annotation is removed, because it has
 // no default that would overwrite the old value.
 func NeedsResetOnRemoval(name string) bool {
-	return ByName[name].Default == OctaviasDefault || name == PortDescription || name == VIPGroups || name == TLSSecrets
+	hasNoDefault := name == PortDescription || name == VIPGroups || name == TLSSecrets
+	return hasNoDefault || ByName[name].Default == OctaviasDefault
 }

@@ -29,8 +29,7 @@ type sharedFixture struct {
 
 func newSharedFixture() *sharedFixture {
 	s := balancertest.NewShared()
-	f := &sharedFixture{old: s.Old, next: s.Next, owner: newObservation(s.Owner, s.Services()), guest: newObservation(s.Guest, s.Services())}
-	return f
+	return &sharedFixture{old: s.Old, next: s.Next, owner: newObservation(s.Owner, s.Services()), guest: newObservation(s.Guest, s.Services())}
 }
 
 func newObservation(s balancertest.Service, all []*v1.Service) *Observation {

@@ -36,7 +36,7 @@ type Result struct {
 	Stuck bool
 }
 
-// Waiters says whether a call from the service controller waits for the result of the current reconcile, and of the next.
+// Waiters indicates whether a call from the service controller waits for the result of the current reconcile, and of the next.
 type Waiters struct{ Current, Next bool }
 
 // Explained returns the result with an error that also names the annotations and the Services that caused it.

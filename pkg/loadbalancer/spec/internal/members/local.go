@@ -48,7 +48,7 @@ func hasFollowsPodsTag(pool *tree.Pool) bool {
 	return pool != nil && slices.Contains(pool.Tags, owner.FollowsPodsTag)
 }
 
-// Record returns the entry of the load-balancer-settings annotation that says whether the pools may follow the pods.
+// Record returns the entry of the load-balancer-settings annotation that indicates whether the pools may follow the pods.
 func Record(in Input) (entries stored.Settings) {
 	if in.mayFollowPods() {
 		entries.FollowsPods.Set(stored.On)

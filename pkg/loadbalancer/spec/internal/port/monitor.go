@@ -12,7 +12,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Monitor says whether a port requests a health monitor, and of which type. Its timing is in Port.Values.
+// Monitor indicates whether a port requests a health monitor, and of which type. Its timing is in Port.Values.
 type Monitor struct {
 	// Enabled comes from the enable-health-monitor annotation, or else from create-monitor in cloud.conf.
 	Enabled setting.Value[bool]

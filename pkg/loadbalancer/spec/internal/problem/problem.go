@@ -23,7 +23,7 @@ type Problem struct {
 	// Message describes the mistake, and Advice tells the user how to correct it.
 	Message, Advice string
 
-	// Ranges says whether the source ranges can be applied despite the problem.
+	// Ranges indicates whether the source ranges can be applied despite the problem.
 	Ranges RangesState
 }
 
