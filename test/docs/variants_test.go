@@ -57,14 +57,31 @@ func TestMakefile_ReleaseTests(t *testing.T) {
 	}
 }
 
+func TestWorkflow_RunsRaceDetector(t *testing.T) {
+	const command = "make test-short"
+	if !strings.Contains(read(t, ".github/workflows/ci.yml"), command) {
+		t.Errorf("ci.yml does not run %s", command)
+	}
+	out, err := runHollow(t, command)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, want := range []string{
+		"-short -count=1 -race", "-run ^Test[A-N] ./pkg/loadbalancer", "-skip ^Test[A-N] ./pkg/loadbalancer", "controllers/service=-race=false",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
+
 func TestCI_RunsWhatMakeTestLeaves(t *testing.T) {
 	out, err := runHollow(t, runCI)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, want := range []string{
-		"-short -count=1 -race", "-run ^Test[A-N] ./pkg/loadbalancer", "-skip ^Test[A-N] ./pkg/loadbalancer",
-		"controllers/service=-race=false", "./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "-short ./test/install/upgrade", "./hack/docs -check",
+		"./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "-short ./test/install/upgrade", "./hack/docs -check",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
