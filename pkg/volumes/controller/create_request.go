@@ -117,8 +117,11 @@ func (s *Service) readClasses(ctx context.Context, r *csi.CreateVolumeRequest, o
 }
 
 // appendMetadata adds the JSON object in the parameter appendVolumeMetadata to metadata. It does not overwrite existing
-// keys, except the cluster's name: as with cinder-csi-plugin, a class may set another one.
+// keys, except the cluster's name: as with cinder-csi-plugin, a class may set another one. An empty value adds nothing.
 func appendMetadata(metadata map[string]string, object string) error {
+	if object == "" {
+		return nil
+	}
 	var extra map[string]string
 	if err := json.Unmarshal([]byte(object), &extra); err != nil {
 		return invalidArgument("the parameter appendVolumeMetadata is not a JSON object of strings: %v", err)

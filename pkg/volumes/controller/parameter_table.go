@@ -16,7 +16,7 @@ type Parameter struct {
 	Name string
 	// Default describes the behavior without the parameter, Meaning what it does.
 	Default, Meaning string
-	// Ours is true if the driver in kubernetes/cloud-provider-openstack does not have it.
+	// Ours is true if the driver in kubernetes/cloud-provider-openstack v1.37.1 does not have it.
 	Ours bool
 	// synonyms are the names that other drivers use for the parameter. They have no effect, but the message about an
 	// unknown parameter suggests Name for them.

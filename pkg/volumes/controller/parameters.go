@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -67,7 +68,7 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	},
 	{
 		Parameter{
-			Name: "mkfs-options", Default: "none", Ours: true, Meaning: "Arguments for mkfs, separated by spaces or commas: `-E stride=4,-O ^metadata_csum`. " +
+			Name: "mkfs-options", Default: "none", Meaning: "Arguments for mkfs, separated by spaces or commas: `-E stride=4,-O ^metadata_csum`. Upstream splits only at spaces. " +
 				"For ext2, ext3 and ext4, all `-E` options are merged with `nodiscard`, unless one is `discard`.",
 			synonyms: []string{"mkfs", "mkfsParams", "mkfsArgs", "formatOptions", "fsFormatOptions", "fsOptions"},
 		},
@@ -75,7 +76,7 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	},
 	{
 		Parameter{
-			Name: "appendVolumeMetadata", Default: "none", Ours: true, synonyms: metadataSynonyms,
+			Name: "appendVolumeMetadata", Default: "none", synonyms: metadataSynonyms,
 			Meaning: "A JSON object of strings: Cinder metadata for the volumes, in addition to the driver's own.",
 		},
 		func(o *createRequest, _, value string) error { return appendMetadata(o.metadata, value) },
@@ -130,7 +131,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 			Meaning: "`snapshot`, or `backup`: a copy outside the storage backend, created through a temporary snapshot.",
 		},
 		func(o *copyRequest, _, value string) error {
-			if value != "snapshot" && value != "backup" {
+			if value != "" && value != "snapshot" && value != "backup" {
 				return invalidArgument("the parameter type of a VolumeSnapshotClass is snapshot or backup, not %q", value)
 			}
 			o.isBackup = value == "backup"
@@ -143,11 +144,11 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	},
 	{
 		Parameter{
-			Name: "incremental", Default: "false", Ours: true, synonyms: []string{"incrementalBackup"},
+			Name: "incremental", Default: "false", synonyms: []string{"incrementalBackup"},
 			Meaning: "`true`: a backup holds what has changed since the volume's latest backup; the first is a full one. A backup that others depend on cannot be deleted before them. On Ceph, all backups are full ones.",
 		},
 		func(o *copyRequest, _, value string) (err error) {
-			if o.incremental, err = strconv.ParseBool(value); err != nil {
+			if o.incremental, err = strconv.ParseBool(cmp.Or(value, "false")); err != nil {
 				return invalidArgument("the parameter incremental of a VolumeSnapshotClass is true or false, not %q", value)
 			}
 			return nil
@@ -179,7 +180,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	},
 	{
 		Parameter{
-			Name: "appendVolumeMetadata", Default: "none", Ours: true, synonyms: append([]string{"appendSnapshotMetadata"}, metadataSynonyms...),
+			Name: "appendVolumeMetadata", Default: "none", synonyms: append([]string{"appendSnapshotMetadata"}, metadataSynonyms...),
 			Meaning: "A JSON object of strings: Cinder metadata for the snapshots and backups, in addition to the driver's own.",
 		},
 		func(o *copyRequest, _, value string) error { return appendMetadata(o.metadata, value) },
