@@ -15,7 +15,7 @@ func driverFlagsPage(b *bytes.Buffer) {
 
 # CSI driver flags
 
-The driver accepts all upstream flags, but ignores ` + "`--nodeid`" + ` and ` + "`--node-service-no-os-client`" + `. It also accepts the standard Kubernetes logging flags, such as ` + "`--v`" + ` and ` + "`--logging-format`" + `.
+The driver accepts all flags of upstream v1.37.1, except ` + "`--attach-mode=direct`" + `. It ignores ` + "`--min-resync-period`, `--nodeid`" + ` and ` + "`--node-service-no-os-client`" + `, with a warning. It also accepts the standard Kubernetes logging flags, such as ` + "`--v`" + ` and ` + "`--logging-format`" + `.
 `)
 	own, command := csi.OwnFlags(), csi.NewCommand().Flags()
 	section(b, "Flags that both drivers have", command, func(f *pflag.Flag) bool { return !own[f.Name] })

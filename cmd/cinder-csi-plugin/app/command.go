@@ -17,6 +17,7 @@ import (
 	"underlay/internal/logging"
 	"underlay/internal/version"
 	"underlay/pkg/volumes"
+	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/cluster"
 )
 
@@ -49,6 +50,9 @@ node plugin does not need OpenStack credentials.`,
 func run(ctx context.Context, f *flags) error {
 	if !f.controller && !f.node {
 		return errors.New("--provide-controller-service and --provide-node-service are both false: there is nothing to serve")
+	}
+	if err := block.CheckAttachMode(f.attachMode); err != nil {
+		return err
 	}
 	start, err := load(ctx, f.cloudConfig, f.controller, f.cloudName...)
 	if err != nil {

@@ -14,6 +14,7 @@ type flags struct {
 	cloudConfig        []string
 	cloudName          []string
 	cluster            string
+	attachMode         string
 	topology           bool
 	additionalTopology map[string]string
 	http               string
@@ -53,6 +54,8 @@ func (f *flags) addUpstream(set *pflag.FlagSet) {
 	set.StringSliceVar(&f.cloudName, "cloud-name", nil,
 		`Name of a [Global "NAME"] section in cloud.conf. May be repeated; the first is used when a secret names no cloud. Default: all clouds, with [Global] first.`)
 	set.StringVar(&f.cluster, "cluster", "", "The cluster's name, which is written into the metadata of all volumes, snapshots and backups.")
+	set.StringVar(&f.attachMode, "attach-mode", block.AttachModeNova,
+		"How volumes are attached. Only nova is supported. With upstream's mode direct, the driver does not start.")
 	set.BoolVar(&f.topology, "with-topology", true, "Restrict volumes to the nodes in their availability zone.")
 	set.StringToStringVar(&f.additionalTopology, "additional-topology", nil,
 		"Topology segments (KEY=VALUE) in addition to the availability zone. With several clouds, they apply only to nodes.")
@@ -67,12 +70,13 @@ func (f *flags) addUpstream(set *pflag.FlagSet) {
 	set.StringVar(&f.master, "master", "", "URL of the API server. Overrides the address from the kubeconfig or the Pod's environment.")
 	set.Float32Var(&f.qps, "kube-api-qps", 0, "Maximum requests per second to the API server. 0 means no limit; each new volume needs up to three requests.")
 	set.IntVar(&f.burst, "kube-api-burst", 10, "Maximum burst of requests to the API server before --kube-api-qps applies.")
-	set.Duration("min-resync-period", 12*time.Hour, "Has no effect: PVCs are read on demand.")
+	set.Duration("min-resync-period", 12*time.Hour, "Has no effect.")
 	set.StringArrayVar(&f.userAgent, "user-agent", nil,
 		"Text to add to the User-Agent of every OpenStack request. May be repeated.")
 	set.String("nodeid", "", "Has no effect.")
 	set.Bool("node-service-no-os-client", true, "Has no effect.")
 	for name, why := range map[string]string{
+		"min-resync-period":         "it has no effect, because PVCs are read on demand",
 		"nodeid":                    "the node ID is read from the instance metadata",
 		"node-service-no-os-client": "the node service never talks to OpenStack",
 	} {
