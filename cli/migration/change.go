@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -10,6 +11,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/yaml"
+
+	"underlay/internal/lists"
+	"underlay/pkg/volumes/block"
 )
 
 // container holds the container fields that a move changes and a rollback restores.
@@ -48,7 +52,9 @@ type Change struct {
 	Edits []Edit
 	// Notes are informational. Problems prevent Underlay from starting.
 	Notes, Problems []string
-	after           []container
+	// Unchecked describes what the change removes or keeps without knowing its effect.
+	Unchecked []string
+	after     []container
 }
 
 // Running is a workload with the configuration of its program.
@@ -58,24 +64,50 @@ type Running struct {
 	Args     []string
 	Settings Settings
 	pod      *pod
-	start    start
+	// pods has the environment of each container that runs the program, by the container's name.
+	pods map[string]*pod
 }
 
 // Open reads the configuration of a workload's program: its flags, environment and files. With an error, the
 // result has what could be read; a variable that could not be read stays in the flags as $(NAME).
 func (w *Workload) Open(ctx context.Context, client kubernetes.Interface) (*Running, error) {
-	r := &Running{Workload: w}
-	var unread, err error
-	r.pod, unread = openPod(ctx, client, w.Meta.Namespace, &w.Pod, w.Container())
-	if r.start, err = w.Program.read(wordsOf(w.Container())); err != nil {
-		return r, fmt.Errorf("%s: %w", w, err)
+	r := &Running{Workload: w, pods: map[string]*pod{}}
+	var unread error
+	for _, at := range w.Containers {
+		c := &w.Pod.Containers[at]
+		p, err := openPod(ctx, client, w.Meta.Namespace, &w.Pod, c)
+		r.pods[c.Name], unread = p, cmp.Or(unread, err)
 	}
-	args := make([]string, len(r.start.args))
-	for i, arg := range r.start.args {
-		args[i] = expand(arg, r.pod.lookup)
+	r.pod = r.pods[w.Container().Name]
+	args, err := r.argsOf(containerOf(w.Container()))
+	if err != nil {
+		return r, fmt.Errorf("%s: %w", w, err)
 	}
 	r.Args, r.Settings = args, w.Program.settings(args)
 	return r, unread
+}
+
+// argsOf returns the arguments of the program in one of its containers, with their variables filled in.
+func (r *Running) argsOf(c container) ([]string, error) {
+	how, err := r.Program.read(words{command: c.Command, args: c.Args})
+	return lists.Map(how.args, func(arg string) string { return expand(arg, r.pods[c.Name].lookup) }), err
+}
+
+// settingsOf returns the flags of the program in one of its containers. They are empty if its command cannot be read.
+func (r *Running) settingsOf(c container) Settings {
+	args, _ := r.argsOf(c)
+	return r.Program.settings(args)
+}
+
+// CheckAttachMode returns an error if a container of the CSI driver attaches volumes in a way that Underlay does not
+// support.
+func (r *Running) CheckAttachMode() error {
+	for _, c := range r.containers() {
+		if err := block.CheckAttachMode(r.settingsOf(c).Get("attach-mode", block.AttachModeNova)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // OnNode says that this process runs on a node of the workload, and reads that node's files with read.
@@ -95,8 +127,8 @@ func (r *Running) Change(image string, more ...string) Change {
 	for _, at := range r.Containers {
 		c.container(r, &r.Pod.Containers[at], image, more)
 	}
-	if r.Settings.ValidationErr != nil {
-		c.Problems = append(c.Problems, "Underlay does not accept the flags of "+r.String()+": "+r.Settings.ValidationErr.Error())
+	for _, sidecar := range r.unknownSidecars() {
+		c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s has the unknown container %s (%s), which stays and may depend on the old program.", r, sidecar.Name, sidecar.Image))
 	}
 	return c
 }
@@ -108,6 +140,7 @@ func (c *Change) container(r *Running, from *v1.Container, image string, more []
 	how, err := r.Program.read(wordsOf(from))
 	if err != nil {
 		c.Problems = append(c.Problems, fmt.Sprintf("%s, container %s: %v. Write its command as a list of words, without a shell.", r, from.Name, err))
+		c.Unchecked = append(c.Unchecked, fmt.Sprintf("the flags of %s, container %s, could not be read.", r, from.Name))
 		return
 	}
 	keeps := how.direct || wordsOf(from).script() != "" && r.Program == Driver && len(how.rest) > 0
@@ -116,21 +149,13 @@ func (c *Change) container(r *Running, from *v1.Container, image string, more []
 		c.edit("Underlay's image has the program at "+r.Program.path()+", and neither an entrypoint nor a shell",
 			append(list("command", before.Command), list("args", before.Args)...), append(list("command", after.Command), list("args", after.Args)...))
 		for _, line := range how.rest {
-			c.Notes = append(c.Notes, "The shell script of "+r.String()+" also does this, which is left out: "+line)
+			c.Unchecked = append(c.Unchecked, r.String()+" loses this command of its shell script: "+line)
 		}
 	}
 	if keeps && !how.direct {
 		c.Notes = append(c.Notes, r.String()+" keeps its shell script: only the image of manifests/image/Containerfile.csi has a shell.")
 	}
-	unknown := func(name string) bool { return slices.Contains(r.Settings.Unknown, name) }
-	if !keeps || how.direct {
-		command, left := without(after.Command, unknown)
-		args, others := without(after.Args, unknown)
-		if left = append(left, others...); len(left) > 0 {
-			c.edit("Underlay does not have these flags, and would not start", items(left), nil)
-			after.Command, after.Args = command, args
-		}
-	}
+	c.checkFlags(r, &after, keeps && !how.direct)
 	if len(more) > 0 {
 		after.Args = append(slices.Clone(after.Args), more...)
 		c.edit("Keeps features off that were off before", nil, items(more))
@@ -140,6 +165,37 @@ func (c *Change) container(r *Running, from *v1.Container, image string, more []
 		c.edit("The old image runs as root, and only root can read the mounted files", nil, []string{"securityContext:", "  runAsUser: 0"})
 	}
 	c.after = append(c.after, after)
+}
+
+// checkFlags removes the flags that Underlay does not have from a container, and reports those that it cannot remove or
+// that have an invalid value. inScript is true if the container keeps its shell script.
+func (c *Change) checkFlags(r *Running, after *container, inScript bool) {
+	settings := r.settingsOf(*after)
+	if settings.ValidationErr != nil {
+		c.Problems = append(c.Problems, "Underlay does not accept the flags of "+r.String()+": "+settings.ValidationErr.Error())
+	}
+	if !inScript {
+		unknown := func(name string) bool { return slices.Contains(settings.Unknown, name) }
+		command, left := without(after.Command, unknown)
+		args, others := without(after.Args, unknown)
+		if left = append(left, others...); len(left) > 0 {
+			c.edit("Underlay does not have these flags, and would not start", items(left), nil)
+			after.Command, after.Args = command, args
+		}
+	}
+	remaining := r.settingsOf(*after).Unknown
+	for _, name := range lists.Unique(settings.Unknown) {
+		flag := "--" + name
+		if len(name) == 1 {
+			flag = "-" + name
+		}
+		if !slices.Contains(remaining, name) {
+			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s has the unknown flag %s, which is removed.", r, flag))
+			continue
+		}
+		c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s has the unknown flag %s.", r, flag))
+		c.Problems = append(c.Problems, fmt.Sprintf("Underlay would not start with the flag %s of %s. Remove it from the shell script or variable that sets it.", flag, r))
+	}
 }
 
 func (c *Change) edit(what string, before, after []string) {

@@ -150,11 +150,10 @@ exec ` + program + ` ` + provider + ` 2>&1 \
 			if name != "a shell script" && !slices.Equal(before, tc.old) || !slices.Equal(after, tc.new) || len(change.Problems) > 0 {
 				t.Errorf("shown are %q and %q, want %q and %q; problems %q", before, after, tc.old, tc.new, change.Problems)
 			}
-			for i, note := range change.Notes {
-				if len(change.Notes) != len(tc.notes) || !strings.HasSuffix(note, ": "+tc.notes[i]) {
-					t.Errorf("got the notes %q, want %q", change.Notes, tc.notes)
-					break
-				}
+			leftOut := slices.DeleteFunc(slices.Clone(change.Unchecked), func(text string) bool { return !strings.Contains(text, "shell script") })
+			notes := append(leftOut, change.Notes...)
+			if !slices.EqualFunc(notes, tc.notes, func(got, want string) bool { return strings.HasSuffix(got, ": "+want) }) {
+				t.Errorf("got the notes %q, want %q", notes, tc.notes)
 			}
 			must(t, r.Move(t.Context(), client, change))
 			moved, err := sets.Get(t.Context(), "it", metav1.GetOptions{})

@@ -122,6 +122,9 @@ func (r *Running) Config(ctx context.Context) (*config.Config, config.Report, er
 	r.Settings.Override(cfg, &report)
 	for i := range report.Problems {
 		p := &report.Problems[i]
+		if p.Kind == config.ProtectionIgnored && r.Program == Driver { // it has no load balancers to protect
+			p.Severity, p.Kind, p.Message, p.Advice = config.Warning, config.UnknownKey, "the line has no effect", ""
+		}
 		distant := outsideAPI[p.UnreadableFile]
 		if distant && slices.Contains([]string{"ca-file", "cert-file", "key-file"}, p.Key) {
 			p.Severity, p.Advice = config.Note, "it stays mounted as it is"
@@ -135,8 +138,8 @@ func (r *Running) Config(ctx context.Context) (*config.Config, config.Report, er
 
 // uses reports whether a problem affects settings that the program reads. A node service needs no credentials.
 func (r *Running) uses(p config.Problem) bool {
-	if p.Kind == config.ProtectionIgnored {
-		return r.Program == ControllerManager
+	if p.Kind == config.ProtectionIgnored || p.Kind == config.UnknownSection {
+		return true
 	}
 	if r.Program == ControllerManager {
 		return p.Section != "BlockStorage" && (p.Section != "Global" || p.Subsection == "")

@@ -39,6 +39,10 @@ var flagsOf = sync.OnceValue(func() map[Program][]Flag {
 func (p Program) flagSet() *pflag.FlagSet {
 	set := pflag.NewFlagSet(string(p), pflag.ContinueOnError)
 	set.Usage = func() {}
+	// Both programs read --cloud_config as --cloud-config (k8s.io/component-base/cli).
+	set.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
+	})
 	for _, f := range flagsOf()[p] {
 		switch f.Type {
 		case "bool":

@@ -70,6 +70,10 @@ const (
 	UnknownCloud
 	// ProtectionIgnored means that a line has no effect, but may be meant to protect load balancers.
 	ProtectionIgnored
+	// UnknownKey means that a line is ignored, because its section has no such key.
+	UnknownKey
+	// UnknownSection means that a section is ignored with all its lines.
+	UnknownSection
 	// endpointInCloudsFile means that a key of clouds.yaml selects an endpoint that may not be used.
 	endpointInCloudsFile
 )

@@ -128,7 +128,7 @@ func (r *reader) open(s statement) *block {
 	}
 	switch {
 	case section.Naming == Unnamed && s.sub != "":
-		r.add(Problem{Severity: Warning, Line: s.number, Section: section.Name, Message: "the section takes no name, so it is ignored",
+		r.add(Problem{Severity: Warning, Kind: UnknownSection, Line: s.number, Section: section.Name, Message: "the section takes no name, so it is ignored",
 			Advice: "write " + header(section.Name, ""), Excerpt: s.excerpt(nil)})
 		return nil
 	case section.Naming == MustName && s.sub == "" && s.fault == nil:
@@ -182,7 +182,7 @@ func (r *reader) unknownSection(s statement) {
 	for _, section := range sections {
 		names = append(names, section.Name)
 	}
-	p := Problem{Severity: Warning, Line: s.number, Section: s.name, Message: "there is no such section, so it is ignored", Excerpt: s.excerpt(nil)}
+	p := Problem{Severity: Warning, Kind: UnknownSection, Line: s.number, Section: s.name, Message: "there is no such section, so it is ignored", Excerpt: s.excerpt(nil)}
 	if near := Nearest(s.name, names); near != "" {
 		p.Advice = fmt.Sprintf("did you mean [%s]?", near)
 	} else {
@@ -260,7 +260,7 @@ func (b *block) store(key *Key, v *value, say func(Severity, string, string)) {
 }
 
 func (r *reader) unknownKey(b *block, s statement) {
-	p := Problem{Severity: Warning, Line: s.number, Section: b.section.Name, Subsection: b.name, Key: s.name,
+	p := Problem{Severity: Warning, Kind: UnknownKey, Line: s.number, Section: b.section.Name, Subsection: b.name, Key: s.name,
 		Message: "there is no such key, so the line is ignored", Advice: "remove the line", Excerpt: s.excerpt(nil)}
 	meant, home := b.section.suggest(s.name), sectionWithKey(b.section, hyphens(s.name))
 	switch {

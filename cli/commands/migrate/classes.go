@@ -17,13 +17,13 @@ import (
 // inTreeProvisioner is the former driver in Kubernetes, whose classes the CSI driver serves.
 const inTreeProvisioner = "kubernetes.io/cinder"
 
-// examineClasses finds the classes with parameters that cinder-csi-plugin ignores, and that Underlay's driver refuses.
+// examineClasses finds the classes with parameters that Underlay's driver refuses or ignores.
 func (p *programMove) examineClasses(ctx context.Context, client kubernetes.Interface) {
 	if err := p.examineStorageClasses(ctx, client); err != nil {
-		p.Notes = append(p.Notes, fmt.Sprintf("It is not known whether a StorageClass would be refused: %v.", err))
+		p.unchecked = append(p.unchecked, fmt.Sprintf("it is not known whether a StorageClass would be refused: %v.", err))
 	}
 	if err := p.examineSnapshotClasses(ctx, client.Discovery().RESTClient()); err != nil {
-		p.Notes = append(p.Notes, fmt.Sprintf("It is not known whether a VolumeSnapshotClass would be refused: %v.", err))
+		p.unchecked = append(p.unchecked, fmt.Sprintf("it is not known whether a VolumeSnapshotClass would be refused: %v.", err))
 	}
 	if len(p.refusedClasses) > 0 {
 		p.Warnings = append(p.Warnings, "Some classes may be refused afterwards: see the list at the top. Their existing volumes and snapshots keep working.")
@@ -40,10 +40,12 @@ func (p *programMove) examineStorageClasses(ctx context.Context, client kubernet
 		if class.Provisioner != block.DriverName && class.Provisioner != inTreeProvisioner {
 			continue
 		}
-		switch requiresEncryption, err := controller.CheckStorageClass(class.Parameters); {
-		case err != nil:
-			p.refusedClasses = append(p.refusedClasses, fmt.Sprintf("New PVCs of StorageClass %s would be refused: %v.", class.Name, err))
-		case requiresEncryption:
+		check := controller.CheckStorageClass(class.Parameters)
+		p.addIgnoredParameters("StorageClass "+class.Name, check.Ignored)
+		switch {
+		case check.Err != nil:
+			p.refusedClasses = append(p.refusedClasses, fmt.Sprintf("New PVCs of StorageClass %s would be refused: %v.", class.Name, check.Err))
+		case check.RequiresEncryption:
 			p.refusedClasses = append(p.refusedClasses, fmt.Sprintf("New PVCs of StorageClass %s would be refused unless its volume type encrypts, because the class requests encryption. "+
 				"For one of its volumes, `openstack volume show VOLUME -c encrypted` shows whether it does.", class.Name))
 		}
@@ -74,9 +76,20 @@ func (p *programMove) examineSnapshotClasses(ctx context.Context, api rest.Inter
 		return err
 	}
 	for _, class := range classes.Items {
-		if err := controller.CheckSnapshotClass(class.Parameters); err != nil && class.Driver == block.DriverName {
-			p.refusedClasses = append(p.refusedClasses, fmt.Sprintf("New VolumeSnapshots of VolumeSnapshotClass %s would be refused: %v.", class.Metadata.Name, err))
+		if class.Driver != block.DriverName {
+			continue
+		}
+		check := controller.CheckSnapshotClass(class.Parameters)
+		p.addIgnoredParameters("VolumeSnapshotClass "+class.Metadata.Name, check.Ignored)
+		if check.Err != nil {
+			p.refusedClasses = append(p.refusedClasses, fmt.Sprintf("New VolumeSnapshots of VolumeSnapshotClass %s would be refused: %v.", class.Metadata.Name, check.Err))
 		}
 	}
 	return nil
+}
+
+func (p *programMove) addIgnoredParameters(class string, names []string) {
+	for _, name := range names {
+		p.unchecked = append(p.unchecked, fmt.Sprintf("%s has the unknown parameter %q, which is ignored.", class, name))
+	}
 }

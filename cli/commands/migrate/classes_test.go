@@ -59,7 +59,7 @@ func TestExamineClasses_SnapshotClasses(t *testing.T) {
 		{"metadata": {"name": "nightly"}, "driver": "cinder.csi.openstack.org", "parameters": {"tpye": "backup"}},
 		{"metadata": {"name": "hourly"}, "driver": "cinder.csi.openstack.org", "parameters": {"forceCreate": "true"}},
 		{"metadata": {"name": "other"}, "driver": "driver.longhorn.io", "parameters": {"type": "bak"}}]}`
-	for code, want := range map[int]struct{ refused, notes int }{http.StatusOK: {1, 0}, http.StatusNotFound: {0, 0}, http.StatusForbidden: {0, 1}} {
+	for code, want := range map[int]struct{ refused, unchecked int }{http.StatusOK: {1, 1}, http.StatusNotFound: {0, 0}, http.StatusForbidden: {0, 1}} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			if !strings.HasSuffix(r.URL.Path, "/volumesnapshotclasses") {
@@ -72,8 +72,8 @@ func TestExamineClasses_SnapshotClasses(t *testing.T) {
 		t.Cleanup(server.Close)
 		var p programMove
 		p.examineClasses(t.Context(), kubernetes.NewForConfigOrDie(&rest.Config{Host: server.URL}))
-		if len(p.refusedClasses) != want.refused || len(p.Notes) != want.notes || want.refused > 0 && !strings.Contains(p.refusedClasses[0], "nightly") {
-			t.Errorf("after status %d: got %q and the notes %q", code, p.refusedClasses, p.Notes)
+		if len(p.refusedClasses) != want.refused || len(p.unchecked) != want.unchecked || want.refused > 0 && !strings.Contains(p.refusedClasses[0], "nightly") {
+			t.Errorf("after status %d: got the refusals %q and not checked %q", code, p.refusedClasses, p.unchecked)
 		}
 	}
 }

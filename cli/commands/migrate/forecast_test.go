@@ -103,7 +103,7 @@ func TestMigrate_ListsServiceThatCouldNotBeRecreated(t *testing.T) {
 		metav1.SetMetaDataAnnotation(&s.ObjectMeta, "loadbalancer.openstack.org/internal", "true")
 	})
 	_, out := w.migrate()
-	if !strings.HasPrefix(out, "Nothing that works would stop.") || !strings.Contains(out, "created again after the move: - Service shop/web: loadbalancer.openstack.org/internal") {
+	if !strings.HasPrefix(out, "It is not known whether") || !strings.Contains(out, "created again after the move: - Service shop/web: loadbalancer.openstack.org/internal") {
 		t.Errorf("got\n%s", out)
 	}
 }

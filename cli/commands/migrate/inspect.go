@@ -56,6 +56,10 @@ type programMove struct {
 	readOnlyWriters []string
 	// refusedClasses has a sentence for each class that would give no new volumes or snapshots.
 	refusedClasses []string
+	// unsupported has a sentence for each workload that uses a feature that Underlay lacks.
+	unsupported []string
+	// unchecked describes what is removed, ignored or unreadable, so that the effect of the move is not known.
+	unchecked []string
 }
 
 // objectMove is one object whose Pods run the program.
@@ -111,6 +115,7 @@ func (o *Options) examinePart(ctx context.Context, s *connect.Cluster, found *mi
 			"Specify Underlay's image: %s IMAGE. There is no public image: docs/how-to/publish.md describes how to build one and push it to your registry.", imageFlag(program)))
 	}
 	if program == migration.Driver { // its sidecars stay, and it needs no right that they do not have
+		part.examineAttachMode(ctx, s, found)
 		return part, part.examineVolumes(ctx, s, found)
 	}
 	o.examineRights(ctx, s, part)
@@ -185,6 +190,7 @@ func (o *Options) examineObject(ctx context.Context, s *connect.Cluster, part *p
 	}
 	if err != nil {
 		part.Problems = append(part.Problems, err.Error())
+		part.unchecked = append(part.unchecked, fmt.Sprintf("the flags of %s could not be read.", w))
 		return object
 	}
 	image := cmp.Or(o.image(part.program), "IMAGE")
@@ -200,6 +206,7 @@ func (o *Options) examineObject(ctx context.Context, s *connect.Cluster, part *p
 	object.Edits = object.change.Edits
 	part.Notes = append(part.Notes, object.change.Notes...)
 	part.Problems = append(part.Problems, object.change.Problems...)
+	part.unchecked = append(part.unchecked, object.change.Unchecked...)
 	if manager := w.Manager(image); manager != nil {
 		object.Manager, object.Lasting = manager.Name, string(o.Target.Suggest(text.Command(manager.Advice)))
 		if manager.Reconciles {
@@ -237,8 +244,8 @@ func flagNotes(r *migration.Running) []string {
 	}
 	note(r.Variable("OCCM_WAIT_LB_ACTIVE_STEPS") != "", "OCCM_WAIT_LB_ACTIVE_STEPS is not read: Underlay waits for a load balancer as long as Octavia works on it.")
 	note(r.Variable("OS_CCM_REGIONAL") == "true", "OS_CCM_REGIONAL=true stays: provider IDs keep their region.")
-	for _, name := range []string{"nodeid", "node-service-no-os-client"} {
-		note(r.Settings.Given[name] != "", "--"+name+" has no effect.")
+	for _, name := range []string{"min-resync-period", "nodeid", "node-service-no-os-client"} {
+		note(r.Program == migration.Driver && r.Settings.Given[name] != "", "--"+name+" has no effect.")
 	}
 	return notes
 }
@@ -270,14 +277,17 @@ func (o *Options) examineConfig(ctx context.Context, s *connect.Cluster, part *p
 		part.Warnings = append(part.Warnings, uncheckedConfig(part.program, elsewhere))
 		return nil
 	case errors.As(err, &elsewhere):
+		part.unchecked = append(part.unchecked, fmt.Sprintf("the cloud.conf of %s was not read: %v.", r, elsewhere))
 		return nil
 	case err != nil:
 		part.Problems = append(part.Problems, fmt.Sprintf("%s: %v.", r, err))
+		part.unchecked = append(part.unchecked, fmt.Sprintf("the cloud.conf of %s could not be read.", r))
 		return nil
 	}
 	checked.Usable, checked.Problems = found.Err() == nil, append([]config.Problem{}, found.Problems...)
 	if !slices.ContainsFunc(part.Configs, func(c checkedConfig) bool { return c.From == checked.From }) {
 		part.Configs = append(part.Configs, checked)
+		part.unchecked = append(part.unchecked, checked.unknownSettings()...)
 		if !checked.Usable {
 			part.Problems = append(part.Problems, "Correct "+checked.From+": Underlay would not start with it.")
 		}

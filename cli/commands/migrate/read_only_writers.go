@@ -42,7 +42,7 @@ func (p *programMove) findReadOnlyWriters(ctx context.Context, client kubernetes
 		}
 		jobs, err := client.BatchV1().CronJobs(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			p.Notes = append(p.Notes, fmt.Sprintf("It is not known whether a CronJob of namespace %s writes to a ReadOnlyMany PVC, which would stop: %v.", namespace, err))
+			p.unchecked = append(p.unchecked, fmt.Sprintf("it is not known whether a CronJob of namespace %s writes to a ReadOnlyMany PVC, which would stop: %v.", namespace, err))
 			continue
 		}
 		for i := range jobs.Items {

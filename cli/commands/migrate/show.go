@@ -68,6 +68,9 @@ func (m *movePlan) printNextStep(out io.Writer, p *report.Page) {
 	case blocked > 0:
 		report.Line(out, "")
 		p.Print(out, "Nothing was changed. Correct the problems above and run the command again.")
+	case len(m.Unchecked) > 0:
+		report.Line(out, "")
+		p.Print(out, "Nothing was changed. Review the items under \"Not checked\" at the top, and then add --apply to move.")
 	default:
 		report.Line(out, "")
 		p.Print(out, "Nothing was changed. Add --apply to move.")

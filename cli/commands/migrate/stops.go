@@ -38,6 +38,7 @@ func (f *forecast) findStops(ctx context.Context, s *connect.Cluster, predicted 
 	note(nodeAddressStops(ctx, s.Cloud, s.Nodes, instances.Options{Networking: s.Config.Networking, Region: s.Config.Global.Region}))
 	note(readRouteStops(ctx, s, predicted.Routes))
 	note(readServiceStops(ctx, s, predicted.Services))
+	f.unchecked = append(f.unchecked, unknownServiceAnnotations(predicted.Services)...)
 }
 
 func readRouteStops(ctx context.Context, s *connect.Cluster, steps []step.Step) ([]string, error) {
@@ -80,12 +81,16 @@ func (m *movePlan) collectStops(part *programMove) {
 	if !part.moves() {
 		return
 	}
+	m.Stops = append(m.Stops, part.unsupported...)
 	for _, refused := range part.Refused {
 		m.Stops = append(m.Stops, "A volume would not be mounted again. "+refused)
 	}
 	m.Stops = append(m.Stops, part.readOnlyWriters...)
 	m.Stops = append(m.Stops, part.refusedClasses...)
 	unchecked := func(why string) { m.Unchecked = append(m.Unchecked, title(part.program)+": "+why) }
+	for _, why := range lists.Unique(part.unchecked) {
+		unchecked(why)
+	}
 	switch {
 	case slices.ContainsFunc(part.Configs, func(c checkedConfig) bool { return !c.Usable }):
 		m.Stops = append(m.Stops, title(part.program)+": Underlay would not start with its cloud.conf.")

@@ -17,6 +17,21 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
+// examineAttachMode refuses a driver that does not attach volumes through Nova. The controller and the nodes share one
+// mode, so it also checks the workloads in the same namespace that --only leaves out.
+func (p *programMove) examineAttachMode(ctx context.Context, s *connect.Cluster, found *migration.Found) {
+	for _, w := range found.Of(migration.Driver) {
+		if !slices.ContainsFunc(p.Objects, func(o *objectMove) bool { return o.running.Meta.Namespace == w.Meta.Namespace }) {
+			continue
+		}
+		running, _ := w.Open(ctx, s.Kubernetes) // a variable that cannot be read is not a supported mode
+		if err := running.CheckAttachMode(); err != nil {
+			p.unsupported = append(p.unsupported, fmt.Sprintf("Volumes could no longer be attached, because Underlay does not support the --attach-mode of %s.", w))
+			p.Problems = append(p.Problems, fmt.Sprintf("%s: %v.", w, err))
+		}
+	}
+}
+
 // examineVolumes finds volumes that Underlay's driver refuses: inline volumes, and filesystems that several nodes would
 // write to concurrently. It also finds writers that would get a read-only volume.
 func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, found *migration.Found) error {
@@ -44,6 +59,7 @@ func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, fo
 		p.Warnings = append(p.Warnings, "ReadOnlyMany PVCs are read-only afterwards: see the list at the top. Their writers fail from their next start on.")
 	}
 	p.examineClasses(ctx, s.Kubernetes)
+	p.examineDriverAnnotations(ctx, s)
 	driver, err := s.Kubernetes.StorageV1().CSIDrivers().Get(ctx, block.DriverName, metav1.GetOptions{})
 	if err == nil && slices.Contains(driver.Spec.VolumeLifecycleModes, storagev1.VolumeLifecycleEphemeral) {
 		p.Notes = append(p.Notes, "The CSIDriver object still lists the mode Ephemeral. The field is immutable, and the entry is harmless.")

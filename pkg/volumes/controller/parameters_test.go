@@ -60,7 +60,7 @@ func TestParameters_RefusedInStorageClass(t *testing.T) {
 			r.Parameters[name] = value
 			refused(w, p.CreateVolume, r, codes.InvalidArgument, fmt.Sprintf("%q", name), "create the class again")
 			p.wantEvent("UnknownParameter", "Refused", name)
-			if _, err := controller.CheckStorageClass(r.Parameters); err == nil || !strings.HasPrefix(err.Error(), "unknown parameter") {
+			if err := controller.CheckStorageClass(r.Parameters).Err; err == nil || !strings.HasPrefix(err.Error(), "unknown parameter") {
 				t.Errorf("CheckStorageClass with %s: got %v", name, err)
 			}
 		}
@@ -84,7 +84,7 @@ func TestParameters_RefusedInSnapshotClass(t *testing.T) {
 		for name, value := range map[string]string{"tpye": "backup", "snapshot-type": "Backup", "kind": "bakup", "backup": "true", "incrementalBackup": "true"} {
 			parameters := map[string]string{name: value}
 			refused(w, p.CreateSnapshot, &csi.CreateSnapshotRequest{Name: "nightly", SourceVolumeId: volume, Parameters: parameters}, codes.InvalidArgument, name)
-			if controller.CheckSnapshotClass(parameters) == nil {
+			if controller.CheckSnapshotClass(parameters).Err == nil {
 				w.t.Errorf("CheckSnapshotClass accepts %v", parameters)
 			}
 		}

@@ -165,7 +165,7 @@ func (c *creation) readClaim(ctx context.Context) (settings claimSettings, unkno
 		return settings, unknown, err
 	}
 	unknown, err = claimAnnotations.read(annotations, &settings)
-	unknown.names = slices.DeleteFunc(unknown.names, func(name string) bool { return !strings.HasPrefix(strings.ToLower(name), annotationPrefix) })
+	unknown.names = slices.DeleteFunc(unknown.names, func(name string) bool { return !IsUnknownClaimAnnotation(name) })
 	return settings, unknown, err
 }
 

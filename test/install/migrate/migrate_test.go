@@ -158,7 +158,7 @@ func TestMigrate_ControllerManager(t *testing.T) {
 	apply := []string{"--only=ccm", "--apply", "--ccm-image"}
 
 	code, out := w.migrate(t.Context(), "--only=ccm", "--ccm-image", newManager)
-	w.wants(code, out, 2, "Nothing that works would stop.", "DaemonSet cloud/occm", "- --experimental=1", "Service default/web: load balancer", "may get namespaces kube-system")
+	w.wants(code, out, 2, "Not checked:", "DaemonSet cloud/occm", "- --experimental=1", "Service default/web: load balancer", "may get namespaces kube-system")
 	w.isOld()
 
 	code, out = w.migrate(t.Context(), append(apply, broken)...)
