@@ -18,6 +18,8 @@ import (
 
 const newDriver = "registry.test/underlay/cinder-csi-plugin:v1"
 
+var driverSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "csi"}}
+
 // installation has both upstream programs, with the containers and flags of upstream's manifests.
 type installation struct {
 	managerConf, driverConf string
@@ -63,7 +65,7 @@ func install(t *testing.T, change func(*living, *installation)) *living {
 	})
 	kubetest.Create(t, w.Kube.AppsV1().Deployments("cloud"), &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: "controller"},
-		Spec:       appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{}, Template: v1.PodTemplateSpec{Spec: in.controller}},
+		Spec:       appsv1.DeploymentSpec{Selector: driverSelector, Template: v1.PodTemplateSpec{Spec: in.controller}},
 	})
 	w.deployNodePlugin("cloud", in.nodes)
 	return w
@@ -72,7 +74,7 @@ func install(t *testing.T, change func(*living, *installation)) *living {
 func (w *living) deployNodePlugin(namespace string, pod v1.PodSpec) {
 	kubetest.Create(w.T, w.Kube.AppsV1().DaemonSets(namespace), &appsv1.DaemonSet{
 		ObjectMeta: metav1.ObjectMeta{Name: "nodes"},
-		Spec:       appsv1.DaemonSetSpec{Selector: &metav1.LabelSelector{}, Template: v1.PodTemplateSpec{Spec: pod}},
+		Spec:       appsv1.DaemonSetSpec{Selector: driverSelector, Template: v1.PodTemplateSpec{Spec: pod}},
 	})
 }
 
