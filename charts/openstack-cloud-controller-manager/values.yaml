@@ -119,7 +119,7 @@ livenessProbe: {}
 readinessProbe: {}
 # The security context of the pods. Default: an unprivileged user.
 podSecurityContext: {}
-# The security context of the container. Default: a read-only filesystem and no capabilities.
+# The security context of the container. It is merged into the default: a read-only filesystem and no capabilities.
 securityContext: {}
 # Additional init containers.
 extraInitContainers: []
@@ -160,13 +160,16 @@ admissionPolicy:
 
 # Metrics for the Prometheus operator.
 serviceMonitor:
-  # Create a ServiceMonitor, and serve /metrics on all addresses of the node. Clients need a token.
+  # Create a ServiceMonitor, and serve /metrics on all addresses of the node. Clients need a token unless anonymous is
+  # true.
   enabled: false
   # Labels that Prometheus uses to select the monitor.
   additionalLabels: {}
   # Credentials for Prometheus, such as {credentials: {name: SECRET, key: token}}. Defaults to its ServiceAccount
   # token file, which Grafana Alloy and hardened operators reject.
   authorization: {}
+  # Let every client that reaches the port read /metrics, so that the ServiceMonitor needs no token. Default: false.
+  anonymous:
 # Alerts for the Prometheus operator.
 prometheusRule:
   # Whether to create the PrometheusRule.

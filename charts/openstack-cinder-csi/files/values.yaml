@@ -13,7 +13,8 @@ timeout: 3m
 logVerbosityLevel: 2
 # Apply the affinity and anti-affinity annotations of PVCs.
 pvcAnnotations: false
-# The priority class of all pods. Default: system-cluster-critical for the controller, system-node-critical on nodes.
+# The priority class of both workloads, unless they have their own. Default: system-cluster-critical for the controller,
+# system-node-critical on nodes.
 priorityClassName: ""
 # Secrets for the registries of all images.
 imagePullSecrets: []
@@ -84,13 +85,18 @@ storageClass:
     isDefault: false
     # Allow PVCs to be resized.
     allowVolumeExpansion: true
+    # The parameters of the class, such as type and availability: docs/reference/volume-parameters.md.
+    parameters: {}
   # The csi-cinder-sc-retain StorageClass, which keeps a volume when its PVC is deleted.
   retain:
     # Make this the default StorageClass.
     isDefault: false
     # Allow PVCs to be resized.
     allowVolumeExpansion: true
-  # Manifests of your own StorageClasses and VolumeSnapshotClasses. They are created with enabled=false, too.
+    # The parameters of the class, such as type and availability: docs/reference/volume-parameters.md.
+    parameters: {}
+  # Manifests of your own StorageClasses and VolumeSnapshotClasses. They are created with enabled=false, too, and
+  # replace a class of the same name.
   custom: ""
 
 # The driver and its Kubernetes CSI sidecars.
@@ -175,12 +181,16 @@ csi:
         enabled: true
       # The security context of the pods. Default: an unprivileged user, or root if cloud.conf comes from the host.
       podSecurityContext: {}
-      # The security context of each container. Default: a read-only filesystem and no capabilities.
+      # The security context of each container. It is merged into the default: a read-only filesystem and no
+      # capabilities.
       securityContext: {}
       # Annotations of the pods.
       podAnnotations: {}
       # Labels of the pods.
       podLabels: {}
+      # The priority class of the pods, or "" for none. Default: the top-level priorityClassName, or
+      # system-cluster-critical.
+      priorityClassName:
       # The affinity of the pods. Default: spread across nodes where possible.
       affinity: {}
       # The node selector, in addition to kubernetes.io/os: linux.
@@ -213,6 +223,9 @@ csi:
       podAnnotations: {}
       # Labels of the pods.
       podLabels: {}
+      # The priority class of the pods, or "" for none. Default: the top-level priorityClassName, or
+      # system-node-critical.
+      priorityClassName:
       # The affinity of the pods.
       affinity: {}
       # The node selector, in addition to kubernetes.io/os: linux.
@@ -240,8 +253,9 @@ csi:
     extraArgs:
     # Additional environment variables.
     extraEnv: []
-    # Restrict volumes to nodes in their availability zone.
-    topology: true
+    # Restrict volumes to nodes in their availability zone. If false, the controller and the node plugin get
+    # --with-topology=false. Default: true.
+    topology:
   # The sidecar that attaches volumes to the nodes of their Pods.
   attacher:
     # The container image.
@@ -292,8 +306,8 @@ csi:
     extraArgs:
     # Additional environment variables.
     extraEnv: []
-    # Run the sidecar. Disable this if the snapshot CRDs are not installed.
-    enabled: true
+    # Run the sidecar. Disable this if the snapshot CRDs are not installed. Default: true.
+    enabled:
     # Additional RBAC rules for the sidecar, for example to read Secrets.
     extraRbac:
   # The driver's liveness probe, which needs no sidecar.
@@ -316,3 +330,7 @@ csi:
     extraEnv: []
   # Has no effect. The node plugin registers itself with the kubelet.
   nodeDriverRegistrar: {}
+  # The sidecar of upstream's direct attach mode, which Underlay does not support.
+  osbrickSidecar:
+    # Must be false.
+    enabled: false

@@ -77,6 +77,7 @@ the defaults of the installed chart look like values of the user, so the record 
 Moves what is offered into the values that are not set, removes the rest from the offer, and writes the
 names of what it took. Besides the default, two things count as not set, since the installed chart made
 something else of them: the string "false", which it took for true, and a number that it misprinted.
+A switch whose default is null is set by both true and false.
 */}}
 {{- define "openstack-cinder-csi.take" -}}
   {{- $values := index . 1 -}}
@@ -85,12 +86,12 @@ something else of them: the string "false", which it took for true, and a number
     {{- $default := get (index $ 0) $name -}}
     {{- $value := get $values $name -}}
     {{- $path := print (index $ 3) $name -}}
-    {{- $unset := or (eq (toJson $value) (toJson $default)) (not (or $value $default)) -}}
+    {{- $unset := or (eq (toJson $value) (toJson $default)) (not (or $value $default (kindIs "bool" $value))) -}}
     {{- $misread := or (and (eq (toJson $value) "\"false\"") (eq (toJson $offer) "true")) (and (kindIs "float64" $value) (kindIs "string" $offer) (eq (toString $value) (toString $offer))) -}}
     {{- if and $default (kindIs "map" $default) (kindIs "map" $value) -}}
       {{- include "openstack-cinder-csi.take" (list $default $value $offer (print $path ".")) -}}
       {{- if not $offer }}{{ $_ := unset $offered $name }}{{ end -}}
-    {{- else if or $misread (and $unset (or $offer $default) (ne (toJson $offer) (toJson $default))) -}}
+    {{- else if or $misread (and $unset (or $offer $default (kindIs "bool" $offer)) (ne (toJson $offer) (toJson $default))) -}}
       {{- $_ := set $values $name (deepCopy $offer) -}}
       {{- print $path " " -}}
     {{- else -}}

@@ -48,7 +48,7 @@ defaults. They are known by their names.
   {{- range $name, $default := index . 3 -}}
     {{- $value := get $section $name -}}
     {{- $path := print (index $ 2) $name -}}
-    {{- if and (kindIs "map" $value) (regexMatch "(Labels|Annotations|nodeSelector|^data)$" $name) -}}
+    {{- if and (kindIs "map" $value) (regexMatch "(Labels|Annotations|nodeSelector|^data|^parameters)$" $name) -}}
       {{- range $key, $item := $value -}}
         {{- if and (eq $name "nodeSelector") (kindIs "bool" $item) -}}
           {{- /* Labels of nodes say true, not yes. */ -}}

@@ -4,15 +4,11 @@ The sidecars that run, with their arguments, as a JSON list. The metadata tell a
 too, so it does that seldom.
 */}}
 {{- define "openstack-cinder-csi.sidecars" -}}
-  {{- $provisioner := list "--default-fstype=ext4" "--extra-create-metadata" -}}
-  {{- if eq (toString .Values.csi.provisioner.topology) "false" -}}
-    {{- $provisioner = append $provisioner "--feature-gates=Topology=false" -}}
-  {{- end -}}
   {{- $sidecars := list
-    (dict "name" "provisioner" "args" $provisioner)
+    (dict "name" "provisioner" "args" (list "--default-fstype=ext4" "--extra-create-metadata"))
     (dict "name" "attacher" "args" (list "--reconcile-sync=10m"))
     (dict "name" "resizer" "args" (list "--handle-volume-inuse-error=false")) -}}
-  {{- if eq (toString .Values.csi.snapshotter.enabled) "true" -}}
+  {{- if ne (toString .Values.csi.snapshotter.enabled) "false" -}}
     {{- $sidecars = append $sidecars (dict "name" "snapshotter" "args" (list "--extra-create-metadata")) -}}
   {{- end -}}
   {{- range $sidecars -}}

@@ -11,7 +11,6 @@
   {{- $_ = set $values "storageClass" (include "openstack-cinder-csi.installedClasses" . | fromJson) -}}
   {{- $name := trimSuffix "-controllerplugin" $workload.metadata.name -}}
   {{- if ne $name .Chart.Name }}{{ $_ = set $values "nameOverride" $name }}{{ end -}}
-  {{- if ne (toString $pod.priorityClassName) "system-cluster-critical" }}{{ $_ = set $values "priorityClassName" $pod.priorityClassName }}{{ end -}}
   {{- if has "--pvc-annotations" ($driver.args | default list) }}{{ $_ = set $values "pvcAnnotations" true }}{{ end -}}
 
   {{- $env := list -}}
@@ -43,19 +42,47 @@
     {{- end -}}
     {{- $_ = set $plugin "nodePlugin" $nodes -}}
   {{- end -}}
+  {{- include "openstack-cinder-csi.resolveOverlaps" (list . $values) -}}
+  {{- /* The installed arguments include those of csi.plugin.extraArgs. */ -}}
+  {{- if .Values.csi.plugin.extraArgs -}}
+    {{- range pick $plugin "controllerPlugin" "nodePlugin" }}{{ $_ = unset . "extraArgs" }}{{ end -}}
+  {{- end -}}
   {{- toJson $values -}}
 {{- end -}}
 
 {{/*
-Removes two kinds of values that charts up to 0.8.0 recorded in underlay/kept-values, and that only the user may set: the
-tags of mirrored sidecars, and sharedCloudConfig.
+Corrects what earlier charts recorded in underlay/kept-values. Those up to 0.8.0 recorded two kinds of values that only the
+user may set: the tags of mirrored sidecars, and sharedCloudConfig.
 */}}
-{{- define "openstack-cinder-csi.dropUnsafeKeptValues" -}}
+{{- define "openstack-cinder-csi.correctKeptValues" -}}
   {{- with dig "metadata" "annotations" "underlay/kept-values" "" .Installed.workload -}}
     {{- $kept := fromJson . -}}
     {{- $_ := unset (dig "csi" "plugin" "nodePlugin" dict $kept) "sharedCloudConfig" -}}
     {{- range list "provisioner" "attacher" "resizer" "snapshotter" }}{{ $_ = unset (dig "csi" . "image" dict $kept) "tag" }}{{ end -}}
+    {{- with $kept.storageClass }}{{ include "openstack-cinder-csi.correctKeptClasses" (list $ .) }}{{ end -}}
+    {{- include "openstack-cinder-csi.resolveOverlaps" (list $ $kept) -}}
     {{- $_ = set $.Installed.workload.metadata.annotations "underlay/kept-values" (toJson $kept) -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* Changes kept values in place so that none overrides another value that the user sets, from the root and the kept values. */}}
+{{- define "openstack-cinder-csi.resolveOverlaps" -}}
+  {{- $set := (first .).Values -}}
+  {{- $kept := last . -}}
+  {{- $controller := dig "csi" "plugin" "controllerPlugin" dict $kept -}}
+  {{- $nodes := dig "csi" "plugin" "nodePlugin" dict $kept -}}
+  {{- if $set.priorityClassName }}{{ range list $controller $nodes }}{{ $_ := unset . "priorityClassName" }}{{ end }}{{ end -}}
+  {{- /* Charts up to 0.9.0 recorded the class of the controller as that of all pods. */ -}}
+  {{- if eq (toString $kept.priorityClassName) (toString $set.csi.plugin.controllerPlugin.priorityClassName) }}{{ $_ := unset $kept "priorityClassName" }}{{ end -}}
+
+  {{- /* Since 2.36.3, the other chart writes csi.provisioner.topology before the extra arguments of both workloads. */ -}}
+  {{- $flag := $controller.extraArgs | default list | first | toString -}}
+  {{- $inBoth := eq $flag ($nodes.extraArgs | default list | first | toString) -}}
+  {{- $isValue := or (eq $flag "--with-topology=true") (and (eq $flag "--with-topology=false") $inBoth) -}}
+  {{- if and $isValue (not (hasKey (dig "csi" "provisioner" dict $kept) "topology")) -}}
+    {{- $_ := set $controller "extraArgs" (rest $controller.extraArgs) -}}
+    {{- if $inBoth }}{{ $_ = set $nodes "extraArgs" (rest $nodes.extraArgs) }}{{ end -}}
+    {{- if hasSuffix "false" $flag }}{{ $_ = set $kept.csi "provisioner" (set ($kept.csi.provisioner | default dict) "topology" false) }}{{ end -}}
   {{- end -}}
 {{- end -}}
 
@@ -107,15 +134,15 @@ tags of mirrored sidecars, and sharedCloudConfig.
   {{- $pod := $template.spec -}}
   {{- $values := include "openstack-cinder-csi.podValues" (list $template $root.Values.extraLabels $root.Values.commonAnnotations) | fromJson -}}
   {{- $_ := set $values "hostAliases" $pod.hostAliases -}}
+  {{- $priority := eq (index . 2) "nodePlugin" | ternary "system-node-critical" "system-cluster-critical" -}}
+  {{- if ne (toString $pod.priorityClassName) $priority }}{{ $_ = set $values "priorityClassName" $pod.priorityClassName }}{{ end -}}
   {{- $_ = set $values "nodeSelector" (omit ($pod.nodeSelector | default dict) "kubernetes.io/os") -}}
   {{- $tolerations := (index ($root.Files.Get "files/values.yaml" | fromYaml).csi.plugin (index . 2)).tolerations -}}
   {{- $_ = set $values "tolerations" (concat $tolerations ($pod.tolerations | default list) | uniq) -}}
   {{- if or $root.Installed.other (dig "affinity" "nodeAffinity" "" $pod) }}{{ $_ = set $values "affinity" $pod.affinity }}{{ end -}}
   {{- if $root.Installed.other -}}
     {{- $_ = set $values "podSecurityContext" $pod.securityContext -}}
-    {{- if not $root.Values.csi.plugin.extraArgs -}}
-      {{- $_ = set $values "extraArgs" (include "openstack-cinder-csi.addedArgs" (include "openstack-cinder-csi.named" (list $pod.containers "cinder-csi-plugin") | fromJson) | fromJsonArray) -}}
-    {{- end -}}
+    {{- $_ = set $values "extraArgs" (include "openstack-cinder-csi.addedArgs" (include "openstack-cinder-csi.named" (list $pod.containers "cinder-csi-plugin") | fromJson) | fromJsonArray) -}}
   {{- end -}}
   {{- toJson $values -}}
 {{- end -}}
@@ -169,6 +196,10 @@ tags of mirrored sidecars, and sharedCloudConfig.
       {{- $_ = set $sidecars $name $values -}}
     {{- end -}}
   {{- end -}}
+  {{- /* With csi.snapshotter.enabled=false, the other chart has neither the sidecar nor its role. */ -}}
+  {{- if not (or $sidecars.snapshotter (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "csi-snapshotter-role")) -}}
+    {{- $_ := set $sidecars "snapshotter" (dict "enabled" false) -}}
+  {{- end -}}
   {{- toJson $sidecars -}}
 {{- end -}}
 
@@ -182,34 +213,6 @@ tags of mirrored sidecars, and sharedCloudConfig.
     {{- end -}}
   {{- end -}}
   {{- toJson $roles -}}
-{{- end -}}
-
-{{/* The classes of the installed release. Claims name them, so none may go. */}}
-{{- define "openstack-cinder-csi.installedClasses" -}}
-  {{- $mark := "storageclass.kubernetes.io/is-default-class" -}}
-  {{- $values := dict "enabled" false -}}
-  {{- $custom := list -}}
-  {{- $classes := (lookup "storage.k8s.io/v1" "StorageClass" "" "").items | default list -}}
-  {{- if and .Installed.other (.Capabilities.APIVersions.Has "snapshot.storage.k8s.io/v1/VolumeSnapshotClass") -}}
-    {{- $classes = concat $classes ((lookup "snapshot.storage.k8s.io/v1" "VolumeSnapshotClass" "" "").items | default list) -}}
-  {{- end -}}
-  {{- range $classes -}}
-    {{- $owned := include "openstack-cinder-csi.owns" (list $ .) -}}
-    {{- $annotations := omit (.metadata.annotations | default dict) "meta.helm.sh/release-name" "meta.helm.sh/release-namespace" "kubectl.kubernetes.io/last-applied-configuration" -}}
-    {{- /* Who made a class the default by hand will take that back by hand. */ -}}
-    {{- if include "openstack-cinder-csi.byHand" (list . $mark) }}{{ $_ := unset $annotations $mark }}{{ end -}}
-    {{- if and (regexMatch "^csi-cinder-sc-(delete|retain)$" .metadata.name) (or $owned $.Release.IsInstall) (not .parameters) (eq (toString .volumeBindingMode) "Immediate") -}}
-      {{- $_ := set $values "enabled" true -}}
-      {{- $_ = set $values (trimPrefix "csi-cinder-sc-" .metadata.name) (dict "isDefault" (eq (get $annotations $mark) "true") "allowVolumeExpansion" (eq (toString .allowVolumeExpansion) "true")) -}}
-    {{- else if $owned -}}
-      {{- $metadata := dict "name" .metadata.name "labels" .metadata.labels "annotations" $annotations -}}
-      {{- $custom = append $custom (toYaml (set (omit . "metadata") "metadata" $metadata)) -}}
-    {{- end -}}
-  {{- end -}}
-  {{- /* Without either kind of class there is nothing to keep, and nothing that the chart's own would meet. */ -}}
-  {{- if not (or $values.enabled (regexMatch "\"csi-cinder-sc-(delete|retain)\"" (toJson $classes))) }}{{ $_ := unset $values "enabled" }}{{ end -}}
-  {{- $_ := set $values "custom" (join "\n---\n" $custom) -}}
-  {{- toJson $values -}}
 {{- end -}}
 
 {{/* Charts 1.3 to 2.25 could run the cluster's snapshot controller. This one cannot, and snapshots would stop without a word. */}}

@@ -5,15 +5,16 @@ Argo CD cannot see what exists and recreates hooks on every sync, so it gets ord
 */ -}}
 {{- include "openstack-cinder-csi.defaults" . -}}
 {{- if and (eq (toString .Values.storageClass.createCinder) "true") (ne .Values.hosted.cluster "management") -}}
-{{- $custom := list -}}
-{{- range regexSplit "(?m)^---" (toString .Values.storageClass.custom) -1 -}}
-  {{- $object := fromYaml . -}}
-  {{- range get $object "items" | default (list $object) -}}
-    {{- if eq (get . "kind") "StorageClass" }}{{ $custom = append $custom (dig "metadata" "name" "" .) }}{{ end -}}
-  {{- end -}}
-{{- end -}}
 {{- range $name, $policy := dict "cinder" "Delete" "cinder-retain" "Retain" }}
-{{- if not (or (has $name $custom) (lookup "storage.k8s.io/v1" "StorageClass" "" $name)) }}
+{{- $live := lookup "storage.k8s.io/v1" "StorageClass" "" $name }}
+{{- if include "openstack-cinder-csi.customObject" (list $ "StorageClass" $name) | fromJson }}
+{{- else if include "openstack-cinder-csi.owns" (list $ $live) }}
+{{- /* storageClass.custom created it, so Helm would delete it if it left the release. */}}
+{{- $class := include "openstack-cinder-csi.classManifest" $live | fromJson }}
+{{- $_ := set $class.metadata.annotations "helm.sh/resource-policy" "keep" }}
+---
+{{ toYaml $class }}
+{{- else if not $live }}
 ---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass

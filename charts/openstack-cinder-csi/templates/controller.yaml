@@ -10,6 +10,7 @@
   "--provide-node-service=false"
   (printf "--http-endpoint=:%v" $port) -}}
 {{- if eq (toString .Values.pvcAnnotations) "true" }}{{ $args = append $args "--pvc-annotations" }}{{ end -}}
+{{- if eq (toString .Values.csi.provisioner.topology) "false" }}{{ $args = append $args "--with-topology=false" }}{{ end -}}
 {{- $logins := include "openstack-cinder-csi.logins" . | fromJson -}}
 {{- $hosted := eq .Values.hosted.cluster "management" -}}
 {{- if $hosted }}{{ $args = append $args "--kubeconfig=/etc/workload/kubeconfig" }}{{ end -}}
@@ -23,8 +24,8 @@
   {{- $driver = merge (dict "capabilities" (dict "drop" (list "ALL") "add" (list "DAC_OVERRIDE"))) $container -}}
 {{- end -}}
 {{- $pod = $own.podSecurityContext | default $pod -}}
-{{- $driver = $own.securityContext | default $driver -}}
-{{- $container = $own.securityContext | default $container -}}
+{{- $driver = include "openstack-cinder-csi.securityContext" (list $driver $own.securityContext $pod $own.podSecurityContext) | fromJson -}}
+{{- $container = include "openstack-cinder-csi.securityContext" (list $container $own.securityContext $pod $own.podSecurityContext) | fromJson -}}
 {{- $files := include "openstack-cinder-csi.files" (list . $pod) | fromJson -}}
 {{- include "openstack-cinder-csi.comments" . -}}
 apiVersion: apps/v1
@@ -59,7 +60,7 @@ spec:
       {{- if $hosted }}
       automountServiceAccountToken: false
       {{- end }}
-      {{- with .Values.priorityClassName | default (ternary "" "system-cluster-critical" $hosted) }}
+      {{- with include "openstack-cinder-csi.priorityClass" (list . $own (ternary "" "system-cluster-critical" $hosted)) }}
       priorityClassName: {{ quote . }}
       {{- end }}
       affinity:

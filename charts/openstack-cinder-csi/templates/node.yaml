@@ -9,14 +9,16 @@
 {{- $folder := or (eq (toString .Values.secret.enabled) "true") (eq (toString .Values.secret.hostMount) "true") | ternary "/etc/config" "/etc/node-config" -}}
 {{- $shared := include "openstack-cinder-csi.nodesShare" . -}}
 {{- $path := empty $shared | ternary (print $folder "/cloud.conf") (include "openstack-cinder-csi.cloudConfig" . | fromJson).path -}}
-{{- $args := include "openstack-cinder-csi.args" (list . "nodePlugin" (list
+{{- $args := list
   "--endpoint=unix:///csi/csi.sock"
   (printf "--cloud-config=%s" $path)
   "--provide-controller-service=false"
   "--self-register"
   "--registration-folder=/registration"
   (printf "--kubelet-registration-path=%s/csi.sock" $plugin)
-  "--http-endpoint=127.0.0.1:9809")) | fromJsonArray -}}
+  "--http-endpoint=127.0.0.1:9809" -}}
+{{- if .Installed.nodesWithoutTopology }}{{ $args = append $args "--with-topology=false" }}{{ end -}}
+{{- $args = include "openstack-cinder-csi.args" (list . "nodePlugin" $args) | fromJsonArray -}}
 {{- include "openstack-cinder-csi.checkRemovedFlags" (list . .Installed.nodes $args) -}}
 {{- $port := include "openstack-cinder-csi.port" $args -}}
 {{- $mounts := list
@@ -69,7 +71,9 @@ spec:
       serviceAccountName: csi-cinder-node-sa
       {{- /* An injector that brings cloud.conf logs in with the pod's token. */}}
       automountServiceAccountToken: {{ or (and $shared (or $own.podAnnotations .Values.commonAnnotations)) (include "openstack-cinder-csi.nodesKeepInjector" .) | empty | not }}
-      priorityClassName: {{ .Values.priorityClassName | default "system-node-critical" | quote }}
+      {{- with include "openstack-cinder-csi.priorityClass" (list . $own "system-node-critical") }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       # The metadata service answers the node, not every pod network.
       hostNetwork: true
       dnsPolicy: {{ $own.dnsPolicy }}

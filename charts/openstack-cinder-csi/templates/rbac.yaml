@@ -92,6 +92,9 @@ rules:
   {{- with concat (.Values.csi.resizer.extraRbac | default list) (.Values.extraRules.resizer | default list) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+{{- $roles := list "attacher" "provisioner" "resizer" "nodeplugin" }}
+{{- if or (ne (toString .Values.csi.snapshotter.enabled) "false") .Values.extraRules.snapshotter }}
+{{- $roles = append $roles "snapshotter" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -120,6 +123,7 @@ rules:
   {{- with concat (.Values.csi.snapshotter.extraRbac | default list) (.Values.extraRules.snapshotter | default list) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+{{- end }}
 ---
 # For node services of openstack-cloud-controller-manager, which run beside this one while a release changes.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -131,7 +135,7 @@ rules:
   {{- with .Values.extraRules.nodeplugin }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
-{{- range list "attacher" "provisioner" "resizer" "snapshotter" "nodeplugin" }}
+{{- range $roles }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

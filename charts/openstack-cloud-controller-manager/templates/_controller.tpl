@@ -45,6 +45,9 @@ annotations:
   {{- /* The kubelet reaches a pod with a network of its own only at the pod's address. */ -}}
   {{- $reached := or (eq (toString .Values.serviceMonitor.enabled) "true") (ne (toString .Values.hostNetwork) "true") -}}
   {{- $args = append $args (printf "--bind-address=%s" (ternary "0.0.0.0" "127.0.0.1" $reached)) -}}
+  {{- if and (eq (toString .Values.serviceMonitor.enabled) "true") (eq (toString .Values.serviceMonitor.anonymous) "true") -}}
+    {{- $args = append $args "--authorization-always-allow-paths=/healthz,/readyz,/livez,/metrics" -}}
+  {{- end -}}
   {{- if ne .Values.cloudCheckAddress (.Files.Get "files/values.yaml" | fromYaml).cloudCheckAddress -}}
     {{- $args = append $args (printf "--cloud-check-bind-address=%s" .Values.cloudCheckAddress) -}}
   {{- end -}}
@@ -57,6 +60,12 @@ annotations:
     {{- $previous = . -}}
   {{- end -}}
   {{- toJson $args -}}
+{{- end -}}
+
+{{/* "true" if the arguments let clients read /metrics without a token. Repetitions of the flag add up. */}}
+{{- define "openstack-cloud-controller-manager.metricsAreOpen" -}}
+  {{- $args := include "openstack-cloud-controller-manager.args" . | fromJsonArray | join "\n" -}}
+  {{- if regexMatch "(?m)^--authorization-always-allow-paths[=\n](.*,)?/metrics(,|$)" $args }}true{{ end -}}
 {{- end -}}
 
 {{/* The value that the last of the arguments of a name has. */}}

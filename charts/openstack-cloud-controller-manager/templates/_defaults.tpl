@@ -33,6 +33,7 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- if and .Installed.blind $create (not $files) -}}
       {{- include "openstack-cloud-controller-manager.note" (list . (printf "The values have no cloud.conf, so the Secret %s is not among these objects. If another chart created it, keep it from being pruned: annotate it with argocd.argoproj.io/sync-options=Prune=false." .Values.secret.name)) -}}
     {{- end -}}
+    {{- if ne .Values.hosted.cluster "workload" }}{{ include "openstack-cloud-controller-manager.noteDefaults" . }}{{ end -}}
     {{- if and .Installed.other (eq (toString .Values.keepInstalled) "true") }}{{ include "openstack-cloud-controller-manager.checkMove" . }}{{ end -}}
   {{- end -}}
 {{- end -}}

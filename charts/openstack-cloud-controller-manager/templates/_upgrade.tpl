@@ -79,6 +79,8 @@
       {{- $_ := set $values "enabledControllers" (trimPrefix "--controllers=" . | splitList "," | compact) -}}
     {{- else if hasPrefix "--cloud-check-bind-address=" . -}}
       {{- $_ := set $values "cloudCheckAddress" (trimPrefix "--cloud-check-bind-address=" .) -}}
+    {{- else if and $monitored (eq . "--authorization-always-allow-paths=/metrics") -}}
+      {{- $_ := set $values.serviceMonitor "anonymous" true -}}
     {{- else if not (regexMatch (join "|" $given | printf "^(%s)$") .) -}}
       {{- $args = append $args . -}}
     {{- end -}}
@@ -140,5 +142,18 @@ the last one is replaced, and others may be bound to it.
   {{- end -}}
   {{- if ne .Values.serviceAccountName (toString $pod.serviceAccountName) -}}
     {{- include "openstack-cloud-controller-manager.note" (list . (printf "serviceAccountName moves the pods from the account %s to %s. Rights that were bound to the first do not follow." $pod.serviceAccountName .Values.serviceAccountName)) -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* Notes where the other chart's defaults for DNS and for metrics differ from this one's. */}}
+{{- define "openstack-cloud-controller-manager.noteDefaults" -}}
+  {{- $inherited := eq (toString .Installed.kept.dnsPolicy) "ClusterFirstWithHostNet" -}}
+  {{- if and $inherited (eq .Values.dnsPolicy "ClusterFirstWithHostNet") (eq (toString .Values.hostNetwork) "true") -}}
+    {{- include "openstack-cloud-controller-manager.note" (list . "The pods keep dnsPolicy ClusterFirstWithHostNet, so they need CoreDNS, which cannot start on a node until they have initialized it. If the nodes can resolve the OpenStack host names, set dnsPolicy=ClusterFirst to avoid this deadlock. See docs/how-to/deploy.md#dial-tcp-lookup-keystone-no-such-host.") -}}
+  {{- end -}}
+  {{- $monitor := .Values.serviceMonitor -}}
+  {{- $isNew := or .Installed.other (not .Installed.workload) -}}
+  {{- if and $isNew (eq (toString $monitor.enabled) "true") (not $monitor.authorization) (not (include "openstack-cloud-controller-manager.metricsAreOpen" .)) -}}
+    {{- include "openstack-cloud-controller-manager.note" (list . "The ServiceMonitor uses a token file, which Grafana Alloy and hardened Prometheus operators reject. For those, set serviceMonitor.authorization, or serve /metrics without a token with serviceMonitor.anonymous=true.") -}}
   {{- end -}}
 {{- end -}}

@@ -115,3 +115,31 @@ The arguments of an extraArgs, as a JSON list: from a text of list items, which 
   {{- range index . 0 }}{{ if not (has (get . $key) $taken) }}{{ $all = append $all . }}{{ end }}{{ end -}}
   {{- toJson (concat $all $second) -}}
 {{- end -}}
+
+{{/*
+The security context of a container as JSON, from its defaults, the value, the context of its pod, and the value for that.
+The value is merged into the defaults, as Helm does for a chart that has them in values.yaml, and null removes a field.
+*/}}
+{{- define "openstack-cloud-controller-manager.securityContext" -}}
+  {{- $context := deepCopy (first .) -}}
+  {{- $given := index . 1 | default dict -}}
+  {{- $pod := index . 2 -}}
+  {{- $user := get (last . | default dict) "runAsUser" -}}
+  {{- if hasKey $given "runAsUser" }}{{ $user = $given.runAsUser }}{{ end -}}
+  {{- if not $pod.seccompProfile }}{{ $_ := set $context "seccompProfile" (dict "type" "RuntimeDefault") }}{{ end -}}
+  {{- if and (int64 $user) (not (hasKey $pod "runAsNonRoot")) }}{{ $_ := set $context "runAsNonRoot" true }}{{ end -}}
+  {{- /* Root is chosen to read files of the host, which may belong to another user. */ -}}
+  {{- if and $given (not $given.capabilities) (eq (toString $user) "0") }}{{ $_ := set $context.capabilities "add" (list "DAC_OVERRIDE") }}{{ end -}}
+  {{- /* The API server refuses these privileges together with allowPrivilegeEscalation=false. */ -}}
+  {{- if or $given.privileged (contains "SYS_ADMIN" (toJson ($given.capabilities | default dict).add)) }}{{ $context = dict }}{{ end -}}
+  {{- range $name, $value := $given -}}
+    {{- if kindIs "invalid" $value -}}
+      {{- $_ := unset $context $name -}}
+    {{- else if and (eq $name "capabilities") $context.capabilities -}}
+      {{- range $list, $items := $value }}{{ $_ := set $context.capabilities $list $items }}{{ end -}}
+    {{- else -}}
+      {{- $_ := set $context $name $value -}}
+    {{- end -}}
+  {{- end -}}
+  {{- toJson $context -}}
+{{- end -}}

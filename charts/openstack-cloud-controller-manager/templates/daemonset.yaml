@@ -214,7 +214,8 @@ spec:
           resources:
             {{- toYaml $resources | nindent 12 }}
           securityContext:
-            {{- toYaml (.Values.securityContext | default (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")))) | nindent 12 }}
+            {{- $restricted := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+            {{- include "openstack-cloud-controller-manager.securityContext" (list $restricted .Values.securityContext $pod .Values.podSecurityContext) | fromJson | toYaml | nindent 12 }}
           {{- with $mounts }}
           volumeMounts:
             {{- toYaml . | nindent 12 }}

@@ -30,10 +30,10 @@ spec:
       # The certificate is the program's own.
       tlsConfig:
         insecureSkipVerify: true
-      {{- with .Values.serviceMonitor.authorization }}
+      {{- if .Values.serviceMonitor.authorization }}
       authorization:
-        {{- toYaml . | nindent 8 }}
-      {{- else }}
+        {{- toYaml .Values.serviceMonitor.authorization | nindent 8 }}
+      {{- else if not (include "openstack-cloud-controller-manager.metricsAreOpen" .) }}
       bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
       {{- end }}
 {{- end }}

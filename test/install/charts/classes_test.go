@@ -1,6 +1,8 @@
 package charts_test
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	storagev1 "k8s.io/api/storage/v1"
@@ -29,9 +31,16 @@ func classesOf(t *testing.T, manifest string) map[string]*storagev1.StorageClass
 	return classes
 }
 
-// apply installs or upgrades a release that has no values file. It saves the dry runs of Cluster.Install and Upgrade.
+// apply installs or upgrades a release, and ignores its Files. It saves the dry runs of Cluster.Install and Upgrade.
 func apply(t *testing.T, cluster helm.Cluster, r helm.Release, flags ...string) {
 	t.Helper()
+	if r.Values != "" {
+		file := filepath.Join(t.TempDir(), "values.yaml")
+		if err := os.WriteFile(file, []byte(r.Values), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		flags = append(flags, "--values", file)
+	}
 	cluster.Run(t, append([]string{"upgrade", "--install", r.Name, r.Chart, "--namespace", r.Namespace}, flags...)...)
 }
 

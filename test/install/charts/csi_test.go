@@ -205,7 +205,7 @@ func TestDriverChart_UserValues(t *testing.T) {
 		"first-charts.yaml": {"value: /etc/config/cloud-config\n", "allowVolumeExpansion: false\n", "is-default-class"},
 		"host.yaml": {
 			"--kubelet-registration-path=/var/lib/k0s/kubelet/plugins/cinder.csi.openstack.org/csi.sock\n", "path: /var/lib/k0s/kubelet/plugins_registry\n", "value: /etc/config/cloud-config\n", "--pvc-annotations\n",
-			"--feature-gates=Topology=false\n", "value: of-the-environment\n", "!value: kubernetes\n", "path: /etc/config\n", "runAsUser: 0\n", "maxSurge: 1\n", "is-default-class",
+			"--with-topology=false\n", "!Topology=", "value: of-the-environment\n", "!value: kubernetes\n", "path: /etc/config\n", "runAsUser: 0\n", "maxSurge: 1\n", "is-default-class",
 		},
 		"magnum.yaml": {"value: /etc/config/cloud.conf\n", "mountPath: /etc/kubernetes/certs/ca-bundle.crt\n", "mountPath: /etc/kubernetes/config/\n", "secretName: magnum-cloud-config\n"},
 		"injected.yaml": {

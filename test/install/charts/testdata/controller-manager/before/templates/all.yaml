@@ -72,7 +72,7 @@ spec:
       containers:
         - name: openstack-cloud-controller-manager
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          args: [/bin/openstack-cloud-controller-manager, --v=2, {{ range .Values.controllerExtraArgs }}{{ . }}, {{ end }}--cloud-config=$(CLOUD_CONFIG), {{ if .Values.cluster.name }}--cluster-name=$(CLUSTER_NAME){{ end }}]
+          args: [/bin/openstack-cloud-controller-manager, --v=2, {{ if .Values.serviceMonitor.enabled }}--authorization-always-allow-paths=/metrics, {{ end }}{{ range .Values.controllerExtraArgs }}{{ . }}, {{ end }}--cloud-config=$(CLOUD_CONFIG), {{ if .Values.cluster.name }}--cluster-name=$(CLUSTER_NAME){{ end }}]
           env:
             - {name: CLOUD_CONFIG, value: /etc/config/cloud.conf}
             {{- with .Values.cluster.name }}

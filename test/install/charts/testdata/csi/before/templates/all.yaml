@@ -13,6 +13,9 @@ metadata: {name: csi-cinder-sc-{{ $class }}}
 provisioner: cinder.csi.openstack.org
 reclaimPolicy: {{ $policy }}
 allowVolumeExpansion: true
+{{- with (index $.Values.storageClass $class).parameters }}
+parameters: {{ toJson . }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- range list "controller" "node" }}
@@ -21,7 +24,10 @@ apiVersion: v1
 kind: ServiceAccount
 metadata: {name: csi-cinder-{{ . }}-sa, namespace: {{ $.Release.Namespace }}}
 {{- end }}
-{{- range $role, $account := dict "attacher" "controller" "provisioner" "controller" "resizer" "controller" "snapshotter" "controller" "nodeplugin" "node" }}
+{{- $roles := dict "attacher" "controller" "provisioner" "controller" "resizer" "controller" "snapshotter" "controller" "nodeplugin" "node" }}
+{{- if not (dig "snapshotter" "enabled" true .Values.csi) }}{{ $_ := unset $roles "snapshotter" }}{{ end }}
+{{- $topology := dig "provisioner" "topology" true .Values.csi }}
+{{- range $role, $account := $roles }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -58,6 +64,7 @@ spec:
     metadata: {labels: {{ toJson $labels }}}
     spec:
       serviceAccount: csi-cinder-controller-sa
+      priorityClassName: {{ .Values.csi.plugin.controllerPlugin.priorityClassName | default "system-cluster-critical" }}
       containers:
         - name: csi-attacher
           image: {{ .Values.csi.attacher.image.repository }}:{{ .Values.csi.attacher.image.tag }}
@@ -67,7 +74,7 @@ spec:
           image: registry.k8s.io/sig-storage/livenessprobe:v2.17.0
         - name: cinder-csi-plugin
           image: {{ .Values.csi.plugin.image.repository }}:{{ .Values.csi.plugin.image.tag | default .Chart.AppVersion }}
-          args: [/bin/cinder-csi-plugin, --endpoint=$(CSI_ENDPOINT), --cloud-config=$(CLOUD_CONFIG)]
+          args: [/bin/cinder-csi-plugin, --endpoint=$(CSI_ENDPOINT), --cloud-config=$(CLOUD_CONFIG), --with-topology={{ $topology }}]
           ports: [{name: healthz, containerPort: 9808}]
           env:
             - {name: CSI_ENDPOINT, value: "unix://csi/csi.sock"}
@@ -108,7 +115,7 @@ spec:
           image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.15.0
         - name: cinder-csi-plugin
           image: {{ .Values.csi.plugin.image.repository }}:{{ .Values.csi.plugin.image.tag | default .Chart.AppVersion }}
-          args: [/bin/cinder-csi-plugin, --endpoint=$(CSI_ENDPOINT), --provide-controller-service=false]
+          args: [/bin/cinder-csi-plugin, --endpoint=$(CSI_ENDPOINT), --provide-controller-service=false, --with-topology={{ $topology }}{{ if (.Values.csi.osbrickSidecar).enabled }}, --attach-mode=direct{{ end }}]
           env: [{name: CSI_ENDPOINT, value: "unix://csi/csi.sock"}]
           ports: [{name: healthz, containerPort: 9808}]
           volumeMounts: [{name: socket-dir, mountPath: /csi}]
