@@ -45,6 +45,14 @@ func liveClasses(t *testing.T, cluster helm.Cluster) (volumeTypes, uids map[stri
 	return volumeTypes, uids
 }
 
+// skipIfShort leaves the upgrade of a rare installation to the full run.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("run make test-install without SHORT=1")
+	}
+}
+
 func removeClass(t *testing.T, cluster helm.Cluster, name string) {
 	t.Helper()
 	if err := cluster.Client.StorageV1().StorageClasses().Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
@@ -152,6 +160,7 @@ func TestClassUpgrade_ImmutableFields(t *testing.T) {
 }
 
 func TestClassUpgrade_ImmutableAttributesClass(t *testing.T) {
+	skipIfShort(t)
 	cluster := helm.Start(t, helm.V4)
 	const custom = `custom: "{apiVersion: storage.k8s.io/v1, kind: VolumeAttributesClass, metadata: {name: gold}, driverName: cinder.csi.openstack.org, parameters: {type: %s}}"`
 	release := withClasses(driverRelease(""), fmt.Sprintf(custom, "ssd"))
@@ -163,6 +172,7 @@ func TestClassUpgrade_ImmutableAttributesClass(t *testing.T) {
 
 // TestClassUpgrade_ReplacedByHand checks classes that were recreated with fields that the values do not have.
 func TestClassUpgrade_ReplacedByHand(t *testing.T) {
+	skipIfShort(t)
 	for _, version := range []helm.Version{helm.V3, helm.V4} {
 		t.Run(string(version), func(t *testing.T) {
 			cluster := helm.Start(t, version)
@@ -191,6 +201,7 @@ func TestClassUpgrade_ReplacedByHand(t *testing.T) {
 
 // TestClassUpgrade_ForeignClassesOf090 checks that enabled=false stays where 0.9.0 kept it for classes of another owner.
 func TestClassUpgrade_ForeignClassesOf090(t *testing.T) {
+	skipIfShort(t)
 	cluster := helm.Start(t, helm.V4)
 	release := installed(t, cluster, withClasses(driverRelease(""), "enabled: false"), "classes")
 	defer cluster.Uninstall(t, release)
@@ -202,6 +213,7 @@ func TestClassUpgrade_ForeignClassesOf090(t *testing.T) {
 
 // TestCinderClass_LeavesCustom checks that createCinder keeps a class that storageClass.custom no longer has.
 func TestCinderClass_LeavesCustom(t *testing.T) {
+	skipIfShort(t)
 	cluster, release := helm.Start(t, helm.V4), driverRelease("")
 	defer deleteCinderClasses(t, cluster)
 	apply(t, cluster, withClasses(release, customClass("cinder", "parameters: {type: luks}")), driverImage)

@@ -59,6 +59,7 @@ csi:
 
 // TestUpgrade_DriverSettingsKeptBy090 starts from the record of 0.9.0, which has upstream's --with-topology as an extra argument.
 func TestUpgrade_DriverSettingsKeptBy090(t *testing.T) {
+	skipIfShort(t)
 	cluster := helm.Start(t, helm.V4)
 	const priority = "csi: {plugin: {controllerPlugin: {priorityClassName: storage}}}"
 	release := installed(t, cluster, driverRelease(priority), "settings")
@@ -126,6 +127,7 @@ func TestDirectAttach_ValuesAreRefused(t *testing.T) {
 }
 
 func TestDirectAttach_UpgradeIsRefused(t *testing.T) {
+	skipIfShort(t)
 	cluster := helm.Start(t, helm.V4)
 	release := installed(t, cluster, driverRelease("csi: {osbrickSidecar: {enabled: true}}"), "direct")
 	defer cluster.Uninstall(t, release)
