@@ -71,7 +71,7 @@ func (p *planner) widerAccess(t *balancerTransfer, s owner.Service, service *v1.
 			before, isBeforeKnown := p.clientsBefore(t, s, old)
 			added := p.withoutImplicitClients(after.Beyond(before), before, service)
 			switch {
-			case old.RequiresClientCertificate && !l.RequiresClientCertificate:
+			case old.RequiresClientCertificate() && !l.RequiresClientCertificate():
 				risks = append(risks, fmt.Sprintf("Service %s would admit more clients: port %s would not require a client certificate, and port %s does now", s, l.Key(), old.Key()))
 			case len(added) > 0:
 				risks = append(risks, fmt.Sprintf("Service %s would admit more clients: port %s would admit %s, and port %s admits %s now",

@@ -204,7 +204,7 @@ func TestAccess_SecurityGroupsOfTheVIP(t *testing.T) {
 // An operator has restricted the listener directly in Octavia, and the new Service needs a listener of another protocol.
 func TestAccess_ManualRestrictionOfRecreatedListener(t *testing.T) {
 	for refusal, restrict := range map[string]func(*tree.Listener){
-		"would not require a client certificate": func(l *tree.Listener) { l.RequiresClientCertificate = true },
+		"would not require a client certificate": func(l *tree.Listener) { l.Settings.ClientAuthentication = new("MANDATORY") },
 		"admits no client now":                   func(l *tree.Listener) { l.Settings.AdminUp = new(false) },
 	} {
 		t.Run(refusal, func(t *testing.T) {

@@ -153,6 +153,10 @@ func (f *settingFixture) rows() map[string]settingRow {
 		"hsts-max-age":              {set: "1000", change: "2000", with: tls},
 		"hsts-include-subdomains":   {set: "true", change: "false", with: append([]string{"hsts-max-age", "1000"}, tls...)},
 		"hsts-preload":              {set: "true", change: "false", with: append([]string{"hsts-max-age", "1000"}, tls...)},
+		"pool-enable-tls":           {set: "true", change: "false"},
+		"pool-ca-tls-container-ref": {set: f.certs[0], change: f.certs[1], with: []string{"pool-enable-tls", "true"}},
+		"pool-tls-container-ref":    {set: f.certs[0], change: f.certs[1], with: []string{"pool-enable-tls", "true"}},
+		"enable-ingress-hostname":   {set: "true", change: "false", with: []string{"proxy-protocol", "v1"}},
 		"tls-to-members":            {set: "true", change: "false", with: tls},
 
 		"lb-method":     {set: "LEAST_CONNECTIONS", change: "SOURCE_IP"},

@@ -50,7 +50,7 @@ func (t *tlsRollback) recordWrites(observed *observe.Observation, result apply.R
 	}
 }
 
-// prepareUndoIfFailed sets t.undo if the last TLS change put a listener into ERROR. To prevent an immediate retry of
+// prepareUndoIfFailed sets t.undo if the last TLS change put a listener or a pool into ERROR. To prevent an immediate retry of
 // that change, it starts a backoff: for the certificate (set.Blame) if that is the likely cause, and otherwise for the
 // step (memory.Hold).
 func (t *tlsRollback) prepareUndoIfFailed(observed *observe.Observation, set *certificates.Set, memory *retry.Memory) {

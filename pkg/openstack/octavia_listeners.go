@@ -48,7 +48,9 @@ type octaviaListener struct {
 	HSTSPreload          bool                        `json:"hsts_preload"`
 	DefaultPool          string                      `json:"default_pool_id"`
 	L7Policies           []objectRef                 `json:"l7policies"`
-	ClientAuthentication string                      `json:"client_authentication"`
+	ClientAuthentication *string                     `json:"client_authentication"`
+	ClientCA             optional[string]            `json:"client_ca_tls_container_ref"`
+	ClientCRL            optional[string]            `json:"client_crl_container_ref"`
 	Balancers            []objectRef                 `json:"loadbalancers"`
 }
 
@@ -56,7 +58,6 @@ func (l octaviaListener) toTree(balancerID string) tree.Listener {
 	out := tree.Listener{
 		ID: l.ID, BalancerID: balancerID, Name: l.Name, Tags: sorted(l.Tags), Protocol: l.Protocol, Port: l.Port,
 		Settings: l.settings(), L7Policies: len(l.L7Policies), Provisioning: l.Provisioning,
-		RequiresClientCertificate: l.ClientAuthentication == "MANDATORY",
 	}
 	if out.BalancerID == "" {
 		out.BalancerID = firstID(l.Balancers)
@@ -74,6 +75,7 @@ func (l octaviaListener) settings() tree.ListenerSettings {
 		TimeoutTCPInspect: l.TimeoutTCPInspect, AllowedCIDRs: copyIfSet(l.AllowedCIDRs),
 		DefaultTLSContainerRef: l.DefaultTLS.pointer(), SNIContainerRefs: sorted(l.SNI),
 		TLSVersions: sorted(l.TLSVersions), TLSCiphers: l.TLSCiphers.pointer(), ALPNProtocols: copyIfSet(l.ALPN),
+		ClientAuthentication: l.ClientAuthentication, ClientCATLSContainerRef: l.ClientCA.pointer(), ClientCRLContainerRef: l.ClientCRL.pointer(),
 	}
 	for i, cidr := range out.AllowedCIDRs {
 		out.AllowedCIDRs[i] = canonicalPrefix(cidr)
@@ -108,6 +110,9 @@ func setListener(in body, s tree.ListenerSettings) {
 	setListOrDefault(in, "tls_versions", s.TLSVersions)
 	setOrClear(in, "tls_ciphers", s.TLSCiphers)
 	setListOrDefault(in, "alpn_protocols", s.ALPNProtocols)
+	setIfNotNil(in, "client_authentication", s.ClientAuthentication)
+	setOrClear(in, "client_ca_tls_container_ref", s.ClientCATLSContainerRef)
+	setOrClear(in, "client_crl_container_ref", s.ClientCRLContainerRef)
 	switch {
 	case s.HSTS == nil:
 	case s.HSTS.MaxAge == 0:

@@ -32,6 +32,12 @@ type octaviaPool struct {
 	Method       *string                `json:"lb_algorithm"`
 	Persistence  optional[*persistence] `json:"session_persistence"`
 	TLSEnabled   *bool                  `json:"tls_enabled"`
+	TLSContainer optional[string]       `json:"tls_container_ref"`
+	CAContainer  optional[string]       `json:"ca_tls_container_ref"`
+	CRLContainer optional[string]       `json:"crl_container_ref"`
+	TLSVersions  optional[[]string]     `json:"tls_versions"`
+	TLSCiphers   optional[string]       `json:"tls_ciphers"`
+	ALPN         optional[[]string]     `json:"alpn_protocols"`
 	Members      []octaviaMember        `json:"members"`
 	MonitorID    string                 `json:"healthmonitor_id"`
 	Monitor      *octaviaMonitor        `json:"healthmonitor"`
@@ -70,7 +76,11 @@ func (p *persistence) toTree() *tree.Persistence {
 func (p octaviaPool) toTree(balancerID string) tree.Pool {
 	out := tree.Pool{
 		ID: p.ID, BalancerID: balancerID, Name: p.Name, Tags: sorted(p.Tags), Protocol: p.Protocol,
-		Settings:  tree.PoolSettings{AdminUp: p.AdminUp, Method: p.Method, TLSEnabled: p.TLSEnabled},
+		Settings: tree.PoolSettings{
+			AdminUp: p.AdminUp, Method: p.Method, TLSEnabled: p.TLSEnabled,
+			TLSContainerRef: p.TLSContainer.pointer(), CATLSContainerRef: p.CAContainer.pointer(), CRLContainerRef: p.CRLContainer.pointer(),
+			TLSVersions: sorted(p.TLSVersions), TLSCiphers: p.TLSCiphers.pointer(), ALPNProtocols: copyIfSet(p.ALPN),
+		},
 		MonitorID: p.MonitorID, ListenerIDs: idsOf(p.Listeners), UpdatedAt: cmp.Or(p.UpdatedAt, p.CreatedAt),
 		Provisioning: p.Provisioning,
 		MemberIDs:    make([]string, 0, len(p.Members)),
@@ -104,6 +114,14 @@ func setPool(in body, s tree.PoolSettings) {
 	setIfNotNil(in, "admin_state_up", s.AdminUp)
 	setIfNotNil(in, "lb_algorithm", s.Method)
 	setIfNotNil(in, "tls_enabled", s.TLSEnabled)
+	setOrClear(in, "tls_container_ref", s.TLSContainerRef)
+	setOrClear(in, "ca_tls_container_ref", s.CATLSContainerRef)
+	setOrClear(in, "crl_container_ref", s.CRLContainerRef)
+	setListOrDefault(in, "tls_versions", s.TLSVersions)
+	setOrClear(in, "tls_ciphers", s.TLSCiphers)
+	if len(s.ALPNProtocols) > 0 { // Octavia rejects an empty list and null
+		in["alpn_protocols"] = s.ALPNProtocols
+	}
 	switch {
 	case s.Persistence == nil:
 	case s.Persistence.Type == "":
@@ -183,7 +201,7 @@ func (c *Client) UpdatePool(ctx context.Context, id string, change cloudapi.Pool
 	return c.sendOctavia(ctx, session.Request{Op: opPoolUpdate, Path: []string{"lbaas", "pools", id}, Body: body{"pool": wanted}})
 }
 
-// setTLSDefaults requests Octavia's default TLS versions and ciphers if the update enables TLS to the members. Octavia
+// setTLSDefaults requests Octavia's default TLS versions and ciphers if the update enables TLS without them. Octavia
 // applies these defaults by itself only to a new pool (octavia/db/prepare.py, create_pool), and a pool without them
 // accepts every TLS version. Since Wallaby (API 2.24), an update applies them to fields that are null
 // (octavia/api/v2/controllers/pool.py, put). There is no such default for ALPN.
@@ -195,8 +213,10 @@ func (c *Client) setTLSDefaults(ctx context.Context, wanted body) error {
 	if err != nil {
 		return err
 	}
-	if version.AtLeast(24) {
-		wanted["tls_versions"], wanted["tls_ciphers"] = nil, nil
+	for _, field := range []string{"tls_versions", "tls_ciphers"} {
+		if _, isSet := wanted[field]; !isSet && version.AtLeast(24) {
+			wanted[field] = nil
+		}
 	}
 	return nil
 }

@@ -53,12 +53,15 @@ func (c *testCloud) wholeTree(ref string) tree.Balancer {
 					TimeoutMemberData: new(3000), TimeoutTCPInspect: new(10), AllowedCIDRs: []string{"10.0.0.0/8", "2001:db8::/32"},
 					InsertHeaders: map[string]string{"X-Forwarded-For": "true"}, DefaultTLSContainerRef: &ref, SNIContainerRefs: []string{ref},
 					TLSVersions: []string{"TLSv1.2", "TLSv1.3"}, TLSCiphers: new("ECDHE-RSA-AES256-GCM-SHA384"), ALPNProtocols: []string{"http/1.1", "h2"},
-					HSTS: &tree.HSTS{MaxAge: 60, IncludeSubdomains: true},
+					HSTS:                 &tree.HSTS{MaxAge: 60, IncludeSubdomains: true},
+					ClientAuthentication: new("MANDATORY"), ClientCATLSContainerRef: &ref, ClientCRLContainerRef: &ref,
 				},
 				Pool: &tree.Pool{
 					Name: "pool_0", Tags: []string{"web"}, Protocol: tree.HTTP,
 					Settings: tree.PoolSettings{
-						AdminUp: new(true), Method: new("LEAST_CONNECTIONS"), TLSEnabled: new(false),
+						AdminUp: new(true), Method: new("LEAST_CONNECTIONS"), TLSEnabled: new(true),
+						TLSContainerRef: &ref, CATLSContainerRef: &ref, CRLContainerRef: &ref,
+						TLSVersions: []string{"TLSv1.3"}, TLSCiphers: new("ECDHE-RSA-AES128-GCM-SHA256"), ALPNProtocols: []string{"http/1.1", "h2"},
 						Persistence: &tree.Persistence{Type: "APP_COOKIE", CookieName: "session"},
 					},
 					Members: []tree.Member{member("192.0.2.10", 1), member("192.0.2.11", 0)},

@@ -199,6 +199,7 @@ func (o *octavia) putPool(r *request) (any, error) {
 	p.mergePersistence(in)
 	err = firstError(
 		func() error { return checkPersistence(in.object("session_persistence"), protocol, true) },
+		func() error { return p.checkRevocationList(in) },
 		func() error { return o.checkPoolRefs(in) },
 		func() error { return checkTLS(in) },
 		func() error { return p.lb.mutable() },
@@ -222,6 +223,24 @@ func (o *octavia) putPool(r *request) (any, error) {
 	}
 	p.set(in)
 	return map[string]any{"pool": o.view(p)}, nil
+}
+
+// checkRevocationList refuses an update that leaves a revocation list without a CA (_validate_pool_PUT).
+func (p *lbPool) checkRevocationList(in lbBody) error {
+	after := func(name string) string {
+		if in.has(name) {
+			return in.text(name)
+		}
+		return p.values.text(name)
+	}
+	switch {
+	case after("crl_container_ref") == "" || after("ca_tls_container_ref") != "":
+		return nil
+	case p.values.text("ca_tls_container_ref") != "":
+		return lbInvalid("A CA reference cannot be removed when a certificate revocation list is present.")
+	default:
+		return lbInvalid("A CA reference is required to specify a certificate revocation list.")
+	}
 }
 
 // mergePersistence: what a PUT leaves out of the session persistence stays, but

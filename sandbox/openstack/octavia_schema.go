@@ -79,6 +79,17 @@ func newAdditionalVIPSchema() lbSchema {
 	}
 }
 
+// OctaviaAttributes returns the names of all attributes of listeners, pools and members, by the kind of resource.
+func OctaviaAttributes() map[string][]string {
+	all := map[string][]string{}
+	for kind, schema := range map[string]lbSchema{"listener": listenerSchema(), "pool": poolSchema(), "member": memberSchema()} {
+		for _, field := range schema {
+			all[kind] = append(all[kind], field.name)
+		}
+	}
+	return all
+}
+
 // lbSince are the versions that brought words of enumerations.
 var lbSince = map[string]int{
 	"PROXYV2": 22, "SCTP": 23, "PROMETHEUS": 25, "SOURCE_IP_PORT": 13,

@@ -26,7 +26,7 @@ spec:
           !(key in variables.before && variables.before[key] == variables.now[key])
         ).map(key, key.substring(size('loadbalancer.openstack.org/')))
     - name: certificates
-      expression: variables.written.filter(name, name.matches('^(port[.][^.]*[.])?(default-tls-container-ref|sni-container-refs)$'))
+      expression: variables.written.filter(name, name.matches('^(port[.][^.]*[.])?((default|pool|pool-ca)-tls-container-ref|sni-container-refs)$'))
     # Whether this request writes a load-balancer-settings that stores a reference to Barbican, also with escaped letters.
     - name: storesCertificate
       expression: |-

@@ -177,7 +177,7 @@ func (s *Set) lastGoodRef(secret string, served []tree.Certificate) string {
 // Served returns the stored certificates that a listener of b uses. b may be nil.
 func Served(stored []tree.Certificate, b *tree.Balancer) []tree.Certificate {
 	return slices.DeleteFunc(slices.Clone(stored), func(c tree.Certificate) bool {
-		return b == nil || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(l.Settings.Refs(), c.Ref) })
+		return b == nil || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(l.KeyRefs(), c.Ref) })
 	})
 }
 
@@ -268,7 +268,7 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 		return nil
 	}
 	for i := range listeners {
-		for _, ref := range listeners[i].Settings.Refs() {
+		for _, ref := range listeners[i].KeyRefs() {
 			own := tree.IsPendingRef(ref) || slices.ContainsFunc(s.stored, func(c tree.Certificate) bool { return c.Ref == ref })
 			if own || ref == s.DefaultRef || len(Served([]tree.Certificate{{Ref: ref}}, b)) > 0 {
 				continue

@@ -179,6 +179,10 @@ func TestSet_CheckForeign(t *testing.T) {
 		if err := errors.Join(check("shop", nil), check("other", &tree.Balancer{Listeners: listeners})); err != nil {
 			t.Errorf("in the same namespace, or served already: %v", err)
 		}
+		listeners = []tree.Listener{{Pool: &tree.Pool{Settings: tree.PoolSettings{TLSContainerRef: &s.first}}}}
+		if check("other", nil) == nil {
+			t.Error("a pool of another namespace may present the certificate")
+		}
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -48,14 +49,15 @@ func (pl *planner) creationReason() string {
 }
 
 // needsSeparateCreate reports whether a listener must be created after the load balancer, in its own call. Some
-// providers require that for all listeners. It is also true for a TLS listener whose certificates or ciphers might be
-// invalid: rejecting that listener would make Octavia fail the whole load balancer and leak a VIP port.
+// providers require that for all listeners. It is also true if the certificates or ciphers of the listener or its pool might
+// be invalid: rejecting that listener would make Octavia fail the whole load balancer and leak a VIP port.
 func (pl *planner) needsSeparateCreate(l tree.Listener) bool {
 	unchecked := func(ref string) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(pl.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
 	}
+	hasCiphers := l.Settings.TLSCiphers != nil || l.Pool != nil && l.Pool.Settings.TLSCiphers != nil
 	return pl.desired.Serial || !pl.desired.Capabilities.Has(tree.FullyPopulatedCreate) ||
-		l.Protocol == tree.TerminatedHTTPS && (l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
+		hasCiphers || slices.ContainsFunc(setting.Certificates(&l), unchecked)
 }
 
 // createRemainingChildren returns the steps that create the listeners, pools and health monitors that were left out of

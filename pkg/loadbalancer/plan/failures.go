@@ -196,29 +196,6 @@ func listenerKeyOf(s step.Step) (key tree.Key, ok bool) {
 	return pool.Key, ok && pool.Key != tree.Key{}
 }
 
-// Undo checks whether s, a change of a listener's TLS settings, has left the listener in ERROR (failed). If so, it
-// returns the step that reverts s, or nil if there is nothing to revert. before and after are the states of the load
-// balancer before and after s.
-//
-// Reverting is necessary because HAProxy has one configuration for all ports, so one rejected setting blocks every
-// other change to the load balancer.
-func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed bool) {
-	key, _ := listenerKeyOf(s)
-	if after == nil || after.Listener(key) == nil || after.Listener(key).Provisioning != tree.Failed {
-		return nil, false
-	}
-	const why = "the load balancer refuses its TLS settings"
-	listener := after.Listener(key)
-	if before == nil || before.Listener(key) == nil || before.Listener(key).ID != listener.ID {
-		return DeleteListener{ID: listener.ID, Key: key, Why: why}, true
-	}
-	d, old, now := differences{}, before.Listener(key).Settings.TLS(), listener.Settings.TLS()
-	if back := changedSettings(&d, &old, &now); !d.empty() {
-		return UpdateListener{ID: listener.ID, Key: key, Settings: back, Why: why}, true
-	}
-	return nil, true
-}
-
 // WhyProbe is the reason shown in messages for the no-op update that Probe returns.
 const WhyProbe = "to see whether the load balancer takes any change"
 
@@ -241,20 +218,6 @@ func Closes(desired *tree.Desired, s step.Step) bool {
 	switch s.(type) {
 	case DescribeFloatingIP, DetachFloatingIP, DeleteFloatingIP:
 		return desired.FloatingIP == nil && !desired.Gone
-	default:
-		return false
-	}
-}
-
-// WritesTLS reports whether a step writes TLS settings of a listener. HAProxy can reject such settings after the
-// Octavia API has accepted them.
-func WritesTLS(s step.Step) bool {
-	switch s := s.(type) {
-	case CreateListener:
-		return s.Desired.Protocol == tree.TerminatedHTTPS
-	case UpdateListener:
-		tls := s.Settings.TLS()
-		return len(tls.Refs())+len(tls.TLSVersions)+len(tls.ALPNProtocols) > 0 || tls.TLSCiphers != nil
 	default:
 		return false
 	}

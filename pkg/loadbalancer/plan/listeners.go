@@ -61,7 +61,7 @@ func setAllowedCIDRs(l *tree.Listener, allowed []string) []step.Step {
 
 func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) []step.Step {
 	create := CreateListener{Label: pl.balancer.Label(), Desired: *want, Pool: ref}
-	create.Desired.Pool = nil
+	create.Desired.Pool, create.PoolHasCertificates = nil, want.Pool != nil && want.Pool.Settings.HasCertificates()
 	switch {
 	case existing == nil:
 		return []step.Step{create}
@@ -85,7 +85,7 @@ func (pl *planner) updateListener(want, existing *tree.Listener, ref *PoolRef) [
 	d := differences{}
 	update := UpdateListener{ID: existing.ID, Key: existing.Key(), Settings: changedSettings(&d, &want.Settings, &existing.Settings)}
 	if ref != nil && (existing.Pool == nil || existing.Pool.ID != ref.ID) {
-		update.Pool = ref
+		update.Pool, update.PoolHasCertificates = ref, want.Pool.Settings.HasCertificates()
 		d.add("switches to another pool")
 	}
 	update.Tags, update.Name = pl.changedTagsOrName(&d, want.Name, mergeTags(existing.Tags, want.Tags, pl.desired.ObsoleteListenerTags), existing.Name, existing.Tags)

@@ -203,7 +203,7 @@ func TestOpens_ReportsLostRestriction(t *testing.T) {
 		{func(in *planInput) { in.lb.VIPSecurityGroupIDs = []string{"a"} }, "its VIP has the security groups a"},
 		{func(in *planInput) { in.have.Settings.AdminUp = new(false) }, "port TCP/80 is disabled"},
 		{func(in *planInput) { in.have.Pool.Settings.AdminUp = new(false) }, "port TCP/80 is disabled"},
-		{func(in *planInput) { in.have.RequiresClientCertificate = true }, "port TCP/80 requires a client certificate"},
+		{func(in *planInput) { in.have.Settings.ClientAuthentication = new("MANDATORY") }, "port TCP/80 requires a client certificate"},
 		{func(in *planInput) { in.want.Settings.AllowedCIDRs = nil }, "port TCP/80 allows only 10.0.0.0/8"},
 	} {
 		in := newPlanInput(tc.edit)

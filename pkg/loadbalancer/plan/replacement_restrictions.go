@@ -44,7 +44,7 @@ func (pl *planner) lostListenerRestriction(next *tree.Listener, after access.Adm
 	if isAdminDown(existing.Settings.AdminUp) || existing.Pool != nil && isAdminDown(existing.Pool.Settings.AdminUp) {
 		return "is disabled"
 	}
-	if existing.RequiresClientCertificate && next.Protocol == existing.Protocol {
+	if existing.RequiresClientCertificate() && next.Protocol == existing.Protocol && !next.RequiresClientCertificate() {
 		return "requires a client certificate"
 	}
 	allowed := existing.Settings.AllowedCIDRs

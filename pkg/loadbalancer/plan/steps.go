@@ -56,6 +56,8 @@ type (
 		Label   string // Label is the name or ID of the load balancer, for messages.
 		Desired tree.Listener
 		Pool    *PoolRef
+		// PoolHasCertificates is true if the listener gets a pool with a client certificate or a CA.
+		PoolHasCertificates bool
 	}
 	// UpdateListener updates a listener. Nil fields are left unchanged.
 	UpdateListener struct {
@@ -66,6 +68,8 @@ type (
 		Settings tree.ListenerSettings
 		Pool     *PoolRef
 		Why      string
+		// PoolHasCertificates is true if the listener gets a pool with a client certificate or a CA.
+		PoolHasCertificates bool
 	}
 	// DeleteListener deletes a listener.
 	DeleteListener struct {

@@ -34,6 +34,8 @@ var (
 		Meaning: "Description of the VIP port, to which the floating IP is attached. At most 255 characters."})
 	PublishedHostname = addressGroup.declare(Annotation{Name: "hostname", Kind: Hostname, Upstream: true,
 		Meaning: "Hostname to publish in the Service's status instead of the IP addresses."})
+	IngressHostname = addressGroup.declare(Annotation{Name: "enable-ingress-hostname", Kind: Bool, Default: "`enable-ingress-hostname`", Upstream: true,
+		Meaning: "With the PROXY protocol, publish the hostname `ADDRESS.SUFFIX` instead of the IP address. The suffix is `ingress-hostname-suffix` in cloud.conf. `hostname` and `ip-mode` take precedence."})
 	IPMode = addressGroup.declare(Annotation{Name: "ip-mode", Kind: Enum, Values: []string{"vip", "proxy"}, Default: "`proxy` with the PROXY protocol and when the load balancer terminates TLS, else `vip`",
 		Meaning: "How clients within the cluster reach the address. With `vip` kube-proxy sends them to the pods directly, bypassing the load balancer; `proxy` is for Services that " +
 			"depend on the load balancer, for example for TLS termination."})
@@ -61,12 +63,11 @@ var (
 	Tags = balancerGroup.declare(Annotation{Name: "tags", Kind: List, Default: "class, `tags`", Needs: "Octavia 2.5",
 		Meaning: "Tags of the load balancer, in addition to the ownership tags. The prefixes `kube_service_` and `underlay_` are reserved."})
 	BalancerTags = balancerGroup.declare(Annotation{Name: "load-balancer-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
-		Meaning: "Additional tags for a load balancer that the Service owns, separated by commas or whitespace. Tags that you remove from the list are deleted. " +
-			"Upstream v1.36.0 ignores this annotation."})
+		Meaning: "Additional tags for a load balancer that the Service owns, separated by commas or whitespace. Tags that you remove from the list are deleted."})
 	ListenerTags = balancerGroup.declare(Annotation{Name: "listener-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
-		Meaning: "Tags for the Service's listeners, in the format of `load-balancer-tags`. Upstream v1.36.0 ignores this annotation."})
+		Meaning: "Tags for the Service's listeners, in the format of `load-balancer-tags`."})
 	PoolTags = balancerGroup.declare(Annotation{Name: "pool-tags", Kind: List, Upstream: true, Needs: "Octavia 2.5",
-		Meaning: "Tags for the Service's pools, in the format of `load-balancer-tags`. Upstream v1.36.0 ignores this annotation."})
+		Meaning: "Tags for the Service's pools, in the format of `load-balancer-tags`."})
 	SourceRanges = balancerGroup.declare(Annotation{Name: "service.beta.kubernetes.io/load-balancer-source-ranges", FullKey: true, Kind: CIDRs, Default: "everywhere", Upstream: true, Needs: "Octavia 2.12; with `ovn`: `manage-security-groups`",
 		Meaning: "Source ranges from which clients may connect. Used only if `spec.loadBalancerSourceRanges` is empty."})
 	VIPGroups = balancerGroup.declare(Annotation{Name: "vip-security-group-ids", Kind: UUIDs, Needs: "Octavia 2.29, not `ovn`",

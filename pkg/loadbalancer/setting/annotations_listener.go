@@ -25,6 +25,16 @@ var (
 	noCipherPattern   = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$))*$`)
 )
 
+// These are the defaults for TLS in Octavia's default configuration. A pool without TLS has none.
+// Source: octavia/common/config.py, default_listener_* and default_pool_*.
+var (
+	usualTLSVersions = []string{"", "TLSv1.2,TLSv1.3"}
+	usualALPN        = []string{"", "h2,http/1.1,http/1.0", "http/1.1,http/1.0"}
+	usualTLSCiphers  = []string{"", "TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256:" +
+		"DHE-RSA-AES256-GCM-SHA384:DHE-RSA-AES128-GCM-SHA256:ECDHE-RSA-AES256-GCM-SHA384:ECDHE-RSA-AES128-GCM-SHA256:" +
+		"DHE-RSA-AES256-SHA256:DHE-RSA-AES128-SHA256:ECDHE-RSA-AES256-SHA384:ECDHE-RSA-AES128-SHA256"}
+)
+
 // These annotations configure listeners.
 var (
 	Protocol = listenerGroup.declare(Annotation{Name: "protocol", Kind: Enum, Values: []string{"tcp", "udp", "sctp", "http", "https", "terminated-https"}, PerPort: true, OnlyPort: true, Default: "derived from the other annotations or the port",
@@ -102,19 +112,19 @@ var (
 		Annotation: Annotation{Name: "tls-versions", Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: OctaviasDefault,
 			Meaning: "TLS versions that clients may use."},
 		Field: setField("TLS versions", func(s *tree.ListenerSettings) *[]string { return &s.TLSVersions }),
-		On:    TLSListeners, Feature: tree.Since(17), Importance: Protective,
+		On:    TLSListeners, Feature: tree.Since(17), Importance: Protective, Usual: usualTLSVersions,
 	})
 	TLSCiphers = tlsGroup.declareRow(Row{
 		Annotation: Annotation{Name: "tls-ciphers", Kind: Text, MaxLength: 2048, PerPort: true, Default: OctaviasDefault,
 			Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."},
 		Field: textField("TLS ciphers", func(s *tree.ListenerSettings) **string { return &s.TLSCiphers }),
-		On:    TLSListeners, Feature: tree.Since(15), Importance: Protective, Check: checkCiphers,
+		On:    TLSListeners, Feature: tree.Since(15), Importance: Protective, Usual: usualTLSCiphers, Check: checkCiphers,
 	})
 	ALPNProtocols = tlsGroup.declareRow(Row{
 		Annotation: Annotation{Name: "alpn-protocols", Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: OctaviasDefault,
 			Meaning: "Protocols that ALPN offers, the preferred one first."},
 		Field: listField("ALPN protocols", func(s *tree.ListenerSettings) *[]string { return &s.ALPNProtocols }),
-		On:    TLSListeners, Feature: tree.Since(20),
+		On:    TLSListeners, Feature: tree.Since(20), Usual: usualALPN,
 	})
 	HSTSMaxAge = tlsGroup.declareRow(Row{
 		Annotation: Annotation{Name: "hsts-max-age", Kind: Int, PerPort: true, Default: "0",
@@ -137,9 +147,30 @@ var (
 			func(h *tree.HSTS, text string) { h.Preload = text == "true" && h.MaxAge > 0 }),
 		On: TLSListeners, Feature: tree.Since(27), Importance: Required, LeftoverIsHarmless: true, Custom: true,
 	})
+	PoolTLS = tlsGroup.declareRow(Row{
+		Annotation: Annotation{Name: "pool-enable-tls", Kind: Bool, PerPort: true, Default: "`false`", Upstream: true,
+			Meaning: "[Use TLS to the members](../how-to/run-an-ingress-controller.md#tls-to-the-pods) of all TCP ports, whatever their protocol. Upstream v1.37.1 ignores this and the next two annotations."},
+		Field: boolField("TLS to members", func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }),
+		On:    TCPPools, Feature: tree.Since(8), Importance: Protective, LeftoverIsHarmless: true, Usual: []string{"false"},
+	})
+	PoolCA = tlsGroup.declareRow(Row{
+		Annotation: Annotation{Name: "pool-ca-tls-container-ref", Kind: Text, MaxLength: MaxTextLength, Certificate: true, PerPort: true, Upstream: true,
+			Meaning: "Reference to a Barbican secret with the CA certificates, in PEM format, that verify the members. Without it, any certificate is accepted. " +
+				"Applies to the ports with TLS to the members."},
+		Field: textField("CA of the members", func(s *tree.PoolSettings) **string { return &s.CATLSContainerRef }),
+		On:    TCPPools, Feature: tree.Since(8), Importance: Protective, Usual: []string{""},
+	})
+	PoolCertificate = tlsGroup.declareRow(Row{
+		Annotation: Annotation{Name: "pool-tls-container-ref", Kind: Text, MaxLength: MaxTextLength, Certificate: true, PerPort: true, Upstream: true,
+			Meaning: "Reference to a Barbican secret with the client certificate and key, in PKCS #12 format, that the load balancer presents to the members. " +
+				"Applies to the ports with TLS to the members."},
+		Field: textField("client certificate", func(s *tree.PoolSettings) **string { return &s.TLSContainerRef }),
+		On:    TCPPools, Feature: tree.Since(8), Importance: Protective, LeftoverIsHarmless: true, Usual: []string{""},
+	})
+	// TLSToMembers shares its field with PoolTLS. Its row comes later, so that its value applies to HTTP pools.
 	TLSToMembers = tlsGroup.declareRow(Row{
 		Annotation: Annotation{Name: "tls-to-members", Kind: Bool, PerPort: true, Default: "`false`",
-			Meaning: "Use TLS to the members too, on ports that are `http` or `terminated-https`. It cannot be combined with `proxy-protocol`."},
+			Meaning: "Like `pool-enable-tls`, but only for ports that are `http` or `terminated-https`, and not with `proxy-protocol`. A port uses TLS if either annotation is `true`."},
 		Field: boolField("TLS to members", func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }),
 		On:    HTTPPools, Feature: tree.Since(8), Importance: Protective, LeftoverIsHarmless: true,
 	})
@@ -186,7 +217,7 @@ var (
 	})
 	MonitorProtocol = monitorGroup.declare(Annotation{Name: "health-monitor-protocol", Kind: Enum, Values: []string{"tcp", "http", "https"}, PerPort: true, Needs: "not `ovn`",
 		Default: "`tcp`; the backend's protocol if an HTTP check is configured",
-		Meaning: "How the members of a TCP port are checked. `https` does not verify their certificates. Underlay assumes that the members speak HTTPS with `tls-to-members`, on a port whose `protocol` annotation is `https`, " +
+		Meaning: "How the members of a TCP port are checked. `https` does not verify their certificates, unless `pool-ca-tls-container-ref` is set. Underlay assumes that the members speak HTTPS with TLS to the members, on a port whose `protocol` annotation is `https`, " +
 			"and on a plain TCP port whose `appProtocol` is `https` or, without one, whose number is 443."})
 	MonitorDelay = monitorGroup.declareRow(Row{
 		Annotation: Annotation{Name: "health-monitor-delay", Kind: Int, Min: 1, PerPort: true, Upstream: true,
@@ -243,6 +274,43 @@ var (
 		return declareManualRow(strings.ToLower(header), Row{Field: headerField(header), On: TLSListeners, LeftoverIsHarmless: true, Custom: true})
 	})
 )
+
+// These rows have no annotation either. They are the protections that only an operator sets, directly in Octavia.
+var (
+	_ = declareManualRow("listener-enabled", Row{
+		Field: boolField("administrative state", func(s *tree.ListenerSettings) **bool { return &s.AdminUp }), Usual: []string{"true"}, Custom: true,
+	})
+	_ = declareManualRow("pool-enabled", Row{
+		Field: boolField("administrative state", func(s *tree.PoolSettings) **bool { return &s.AdminUp }), Usual: []string{"true"}, Custom: true,
+	})
+	_ = declareManualRow("client-authentication", Row{
+		Field: textField("client authentication", func(s *tree.ListenerSettings) **string { return &s.ClientAuthentication }),
+		On:    TLSListeners, Feature: tree.Since(8), Usual: []string{"NONE"}, Custom: true,
+	})
+	_ = declareManualRow("client-ca-tls-container-ref", certificateRow(TLSListeners,
+		textField("CA of the clients", func(s *tree.ListenerSettings) **string { return &s.ClientCATLSContainerRef })))
+	_ = declareManualRow("client-crl-container-ref", certificateRow(TLSListeners,
+		textField("revocation list", func(s *tree.ListenerSettings) **string { return &s.ClientCRLContainerRef })))
+	_ = declareManualRow("pool-crl-container-ref", certificateRow(TCPPools,
+		textField("revocation list", func(s *tree.PoolSettings) **string { return &s.CRLContainerRef })))
+	_ = declareManualRow("pool-tls-versions", Row{
+		Field: setField("TLS versions", func(s *tree.PoolSettings) *[]string { return &s.TLSVersions }),
+		On:    TCPPools, Feature: tree.Since(18), Usual: usualTLSVersions, Custom: true,
+	})
+	_ = declareManualRow("pool-tls-ciphers", Row{
+		Field: textField("TLS ciphers", func(s *tree.PoolSettings) **string { return &s.TLSCiphers }),
+		On:    TCPPools, Feature: tree.Since(15), Usual: usualTLSCiphers, Custom: true,
+	})
+	_ = declareManualRow("pool-alpn-protocols", Row{
+		Field: listField("ALPN protocols", func(s *tree.PoolSettings) *[]string { return &s.ALPNProtocols }),
+		On:    TCPPools, Feature: tree.Since(24), Usual: usualALPN, Custom: true,
+	})
+)
+
+// certificateRow returns the row for a reference to Barbican that has no annotation.
+func certificateRow(on Ports, field Field) Row {
+	return Row{Annotation: Annotation{Certificate: true}, Field: field, On: on, Feature: tree.Since(8), Usual: []string{""}, Custom: true}
+}
 
 // persistenceRow returns the row for one part of the session persistence, which Octavia updates as a whole. update reports
 // whether the value fits the other parts.

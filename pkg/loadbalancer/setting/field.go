@@ -25,6 +25,8 @@ type Field struct {
 	// set replaces a pointer instead of writing through it, because several listeners can point to the same value. It
 	// does nothing if the listener lacks the pool or monitor.
 	set func(*tree.Listener, string)
+	// unset makes the field nil.
+	unset func(*tree.Listener)
 	// comparison is a comparison[R] for the field's Resource.
 	comparison any
 }
@@ -60,6 +62,11 @@ func newField[R Resource, T any](label string, locate func(*R) *T, t valueType[T
 		set: func(l *tree.Listener, text string) {
 			if r := resourceOf[R](l); r != nil {
 				*locate(r) = t.parse(*locate(r), text)
+			}
+		},
+		unset: func(l *tree.Listener) {
+			if r := resourceOf[R](l); r != nil {
+				*locate(r) = *new(T)
 			}
 		},
 		comparison: comparison[R]{

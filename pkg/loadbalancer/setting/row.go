@@ -12,8 +12,9 @@ import (
 // how the annotation is parsed, which value applies without it, how desired and actual values are compared, which value an
 // adopted or replaced load balancer keeps, and the annotation reference.
 //
-// Default must be a value, OctaviasDefault, or "" for the empty value. The controller writes it while the annotation is
-// absent. If Octavia's own default differs, every adopted load balancer therefore counts as having a manual setting.
+// Unless the row has Usual values, Default must be a value, or "" for the empty value. The controller writes it while the
+// annotation is absent. If Octavia's own default differs, every adopted load balancer therefore counts as having a manual
+// setting.
 type Row struct {
 	Annotation
 	Field
@@ -26,6 +27,11 @@ type Row struct {
 	// LeftoverIsHarmless is true if the load balancer serves as requested while it has a value, or items of a list, that
 	// are no longer requested. See Lacks.
 	LeftoverIsHarmless bool
+	// Usual is set if the controller does not write the field while the annotation is absent, so that an operator can
+	// maintain it in Octavia. It lists the values that a new resource gets with Octavia's default configuration. The
+	// controller saves any other value, and restores it when it recreates the resource. It writes the first one when the
+	// annotation is removed.
+	Usual []string
 
 	// ConfigKey is the key of cloud.conf that has the default, and FromConfig returns its value. Both are optional.
 	ConfigKey  string
@@ -37,8 +43,10 @@ type Row struct {
 	Custom bool
 }
 
-// OctaviasDefault is the Annotation.Default of settings that the controller leaves to Octavia if the annotation is
-// absent.
+// IsLeftToOperator reports whether the row, which may be nil, has Usual values.
+func (row *Row) IsLeftToOperator() bool { return row != nil && row.Usual != nil }
+
+// OctaviasDefault is the Annotation.Default of settings whose default depends on Octavia's configuration.
 const OctaviasDefault = "Octavia's"
 
 // Ports selects ports by the protocols of their listener and pool.
@@ -53,6 +61,8 @@ const (
 	TLSListeners
 	// HTTPPools forward HTTP without the PROXY protocol.
 	HTTPPools
+	// TCPPools forward any protocol over TCP, including HTTP and the PROXY protocol.
+	TCPPools
 )
 
 // Include reports whether a port with these protocols is selected.
@@ -64,6 +74,8 @@ func (p Ports) Include(listener, pool tree.Protocol) bool {
 		return listener == tree.TerminatedHTTPS
 	case HTTPPools:
 		return pool == tree.HTTP
+	case TCPPools:
+		return pool != "" && pool.Transport() == tree.TCP
 	default:
 		return true
 	}
@@ -126,12 +138,12 @@ func describeFeature(f tree.Feature) string {
 	return strings.Join(needs, ", ")
 }
 
-// DefaultValue returns the value that applies without the annotation. ok is false if Octavia chooses it.
+// DefaultValue returns the value that applies without the annotation. ok is false if the controller writes none.
 func (row *Row) DefaultValue(conf *config.LoadBalancer) (text string, ok bool) {
 	switch {
 	case row.FromConfig != nil:
 		return fmt.Sprint(row.FromConfig(conf)), true
-	case row.Default == OctaviasDefault:
+	case row.IsLeftToOperator():
 		return "", false
 	default:
 		return strings.Trim(row.Default, "`"), true
@@ -139,8 +151,11 @@ func (row *Row) DefaultValue(conf *config.LoadBalancer) (text string, ok bool) {
 }
 
 // IsManaged reports whether the controller decides the setting of the desired listener l, even if it currently leaves the
-// value to Octavia.
+// value to Octavia's configuration.
 func (row *Row) IsManaged(l *tree.Listener, caps tree.Capabilities) bool {
+	if row.IsLeftToOperator() && row.Default != OctaviasDefault {
+		return false
+	}
 	if row.On == TLSListeners || row.Default == OctaviasDefault {
 		return row.On.IncludeListener(l) && caps.Has(row.Feature)
 	}
@@ -180,5 +195,32 @@ func ProtectiveNames() []string {
 // no default that would overwrite the old value.
 func NeedsResetOnRemoval(name string) bool {
 	hasNoDefault := name == PortDescription || name == VIPGroups || name == TLSSecrets
-	return hasNoDefault || ByName[name].Default == OctaviasDefault
+	return hasNoDefault || RowByName[name].IsLeftToOperator()
+}
+
+// Lookup returns the declaration of an annotation, or of a row that has none.
+func Lookup(name string) Annotation {
+	if row := RowByName[name]; row != nil {
+		return row.Annotation
+	}
+	return ByName[name]
+}
+
+// Certificates returns the references to Barbican in a listener and its pool.
+func Certificates(l *tree.Listener) (refs []string) {
+	for _, row := range Rows {
+		if text, _ := row.Get(l); row.Certificate {
+			refs = append(refs, SplitCommas(text)...)
+		}
+	}
+	return refs
+}
+
+// OmitCertificates makes a desired listener and its pool leave their references to Barbican unchanged.
+func OmitCertificates(l *tree.Listener) {
+	for _, row := range Rows {
+		if row.Certificate {
+			row.unset(l)
+		}
+	}
 }

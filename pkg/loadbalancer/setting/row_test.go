@@ -29,7 +29,7 @@ func with(values setting.Values) *tree.Listener {
 
 // twoValues returns a value of the row that requests something, and another one.
 func twoValues(row *setting.Row) (string, string) {
-	if row.Kind == setting.Bool {
+	if row.Kind == setting.Bool || slices.Contains(row.Usual, "true") {
 		return "true", "false"
 	}
 	return "7", "8"
@@ -51,7 +51,7 @@ func TestRows_WrittenReadAndCompared(t *testing.T) {
 	for _, row := range setting.Rows {
 		value, other := twoValues(row)
 		desired, actual := with(setting.Values{row.Name: value}), with(setting.Values{row.Name: other})
-		if got, _ := row.Get(desired); got != value || !row.IsManaged(desired, amphora) {
+		if got, _ := row.Get(desired); got != value || !row.IsManaged(desired, amphora) && !row.IsLeftToOperator() {
 			t.Errorf("%s: got %q, want the managed value %q", row.Name, got, value)
 		}
 		if got := changes(desired, actual); len(got) != 1 || !lacks(desired, actual) {

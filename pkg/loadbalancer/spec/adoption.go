@@ -42,9 +42,11 @@ func (intent *Intent) adoptionRequest() *adoption.Request {
 // in Octavia, are up to date with f.Balancer. It reads only f.Version, f.Balancer, f.Shared and f.Exposed.
 func (intent Intent) withUpdatedManualSettings(f facts.Facts) Intent {
 	adopts := intent.needsAdoption(f.Balancer, f.Shared)
-	upToDate := !adopts && (intent.manualSettings == nil || intent.manualSettingsCurrent)
-	if upToDate || intent.request.Oversized {
+	if upToDate := !adopts && intent.manualSettingsCurrent; upToDate || intent.request.Oversized {
 		return intent
+	}
+	if !adopts && intent.manualSettings == nil {
+		return intent.withOperatorValues(f)
 	}
 	b := intent.inputs(facts.Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed}).adoption()
 	if adopts {
@@ -59,6 +61,16 @@ func (intent Intent) withUpdatedManualSettings(f facts.Facts) Intent {
 		intent.applied.SourceRanges.Set(stored.Named)
 	}
 	intent.adopting = intent.adopting || adopts
+	return intent
+}
+
+// withOperatorValues returns a copy of an intent without manual settings. It has some if an operator has set a value on
+// f.Balancer that the controller leaves to the operator.
+func (intent Intent) withOperatorValues(f facts.Facts) Intent {
+	own, saved := existing.Find(intent.owner(), f, &intent.lastApplied), stored.ManualSettings{}
+	if adoption.SaveOperatorValues(intent.adoptionRequest(), &own, saved); len(saved) > 0 {
+		intent.manualSettings = saved
+	}
 	return intent
 }
 

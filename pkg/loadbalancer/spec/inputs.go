@@ -14,6 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/spec/internal/adoption"
 	"underlay/pkg/loadbalancer/spec/internal/clients"
 	"underlay/pkg/loadbalancer/spec/internal/existing"
+	"underlay/pkg/loadbalancer/spec/internal/kept"
 	"underlay/pkg/loadbalancer/spec/internal/listener"
 	"underlay/pkg/loadbalancer/spec/internal/members"
 	"underlay/pkg/loadbalancer/spec/internal/port"
@@ -131,9 +132,10 @@ func (in *inputs) clients(placement *address.Placement, backends []members.Backe
 		HasIngress: intent.request.HasIngress, PublishesHostname: intent.request.PublishedIngress.Hostname != "", Published: intent.publishedAddresses,
 		HasFloatingIP: intent.request.Exemptions.HasFloatingIP, Last: &intent.lastApplied, Existing: in.existing, Facts: in.facts, Caps: in.caps,
 	}
-	ofMembers := in.members(placement)
+	ofMembers, conflicts := in.members(placement), in.findTLSConflicts()
 	for i, p := range lists.Pointers(intent.request.Ports) {
 		result.Ports = append(result.Ports, in.clientPort(p, ofMembers.PortNumbers(&ofMembers.Ports[i])))
+		result.Ports[i].TLSConflict = conflicts[p.Key]
 	}
 	return result
 }
@@ -146,10 +148,15 @@ func (in *inputs) clientPort(p *port.Port, memberPorts []int) clients.Port {
 		TerminatesTLS: p.ListenerProtocol == tree.TerminatedHTTPS || manualTLS,
 	}
 	result.ManualCIDRs, result.HasManualCIDRs = in.intent.manualSettings.ValueForPort(p.Key, stored.SourceRanges)
-	if p.DropsTLSToMembers() {
-		result.TLSConflict = &clients.TLSConflict{TLSKey: p.Annotations.Text(setting.TLSToMembers, "").Key, ProxyKey: p.RequestedBy[setting.ProxyProtocol]}
-	}
 	return result
+}
+
+func (in *inputs) merger() *kept.Merger {
+	intent := in.intent
+	return kept.NewMerger(kept.Input{
+		Ports: intent.request.Ports, Manual: intent.manualSettings, Existing: &in.existing, Capabilities: in.caps,
+		LastApplied: &intent.lastApplied, SerialAPICalls: intent.request.Config.ProviderRequiresSerialAPICalls,
+	})
 }
 
 func (in *inputs) listener() *listener.Input {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
-	"underlay/pkg/loadbalancer/spec/internal/kept"
+	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/listener"
 	"underlay/pkg/loadbalancer/spec/internal/members"
 	"underlay/pkg/loadbalancer/spec/internal/port"
@@ -23,10 +23,7 @@ type builtListeners struct {
 // buildListeners returns the listener, pool and monitor of each port, and the listeners for metrics.
 func (in *inputs) buildListeners() (built builtListeners, report problem.Report) {
 	intent, forListener := in.intent, in.listener()
-	merger := kept.NewMerger(kept.Input{
-		Ports: intent.request.Ports, Manual: intent.manualSettings, Existing: &in.existing, Capabilities: in.caps,
-		LastApplied: &intent.lastApplied, SerialAPICalls: intent.request.Config.ProviderRequiresSerialAPICalls,
-	})
+	merger := in.merger()
 	metrics, report := in.buildMetricsListeners(forListener)
 	for _, l := range append(merger.MetricsListeners(intent.request.Annotations.Invalid), metrics...) {
 		built.pending = append(built.pending, members.Listener{Listener: l})
@@ -48,7 +45,7 @@ func (in *inputs) buildListeners() (built builtListeners, report problem.Report)
 		}
 		if forbidden := intent.request.Exemptions.CheckCertificates(&intent.request.Config, l, in.facts.Certificates); len(forbidden) > 0 {
 			report.Add(problem.Report{Problems: forbidden})
-			l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
+			setting.OmitCertificates(l)
 		}
 		effective.ListenerProtocol, effective.PoolProtocol = l.Protocol, l.Pool.Protocol
 		built.ports[i] = effective

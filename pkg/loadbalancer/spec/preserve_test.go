@@ -68,7 +68,8 @@ func (l *living) addPort() {
 func (l *living) wantListeners(want tree.Desired, when string) {
 	l.t.Helper()
 	for _, listener := range want.Balancer.Listeners {
-		if diff := cmp.Diff(&listener, l.actual.Balancer.Listener(listener.Key()), cmpopts.EquateEmpty(), cmp.Transformer("text", textOrEmpty)); diff != "" {
+		if diff := cmp.Diff(&listener, l.actual.Balancer.Listener(listener.Key()), cmpopts.EquateEmpty(), cmp.Transformer("text", textOrEmpty),
+			cmp.Transformer("on", func(b *bool) bool { return b != nil && *b })); diff != "" {
 			l.t.Errorf("%s (-want +got):\n%s", when, diff)
 		}
 	}
@@ -97,7 +98,8 @@ func TestHeldBack_EveryAnnotation(t *testing.T) {
 	exposure := strings.Fields(`service.beta.kubernetes.io/openstack-internal-load-balancer service.beta.kubernetes.io/load-balancer-source-ranges
 		vip-security-group-ids class load-balancer-id protocol default-tls-container-ref sni-container-refs tls-secrets`)
 	creation := strings.Fields(`load-balancer-ip subnet-id network-id additional-subnet-id port-id member-subnet-id floating-network-id floating-subnet-id
-		floating-subnet lb-provider flavor-id availability-zone node-selector tls-versions tls-ciphers tls-to-members`)
+		floating-subnet lb-provider flavor-id availability-zone node-selector tls-versions tls-ciphers tls-to-members
+		pool-enable-tls pool-ca-tls-container-ref pool-tls-container-ref`)
 	nonsense := strings.Repeat("[? ", 100) + "kube_service_" // no tag may begin so
 	for _, a := range setting.Annotations {
 		if a.Name == "floating-subnet-tags" || a.Name == "replace" { // any text is valid

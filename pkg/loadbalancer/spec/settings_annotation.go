@@ -81,11 +81,12 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 // SettingsAhead returns the load-balancer-settings annotation to write before modifying a load balancer, or "" if no write
 // is needed. Writing first prevents these mistakes:
 //   - A value that this controller applies could later be taken for one that an operator set in Octavia.
-//   - Allowed CIDRs that an operator set would be lost when their listener is deleted.
+//   - Allowed CIDRs and other protections that an operator set would be lost when their listener or pool is deleted.
 //   - A port that serves without a protection could be taken for a new one while its listener is recreated.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
 	firstRecordOfPorts := intent.request.HasIngress && !intent.lastApplied.Exists() && intent.applied.AdmittedPorts.HasValue()
-	if intent = intent.withManualSettingsFromActual(actual); intent.adopting || firstRecordOfPorts {
+	intent = intent.withManualSettingsFromActual(actual)
+	if intent.adopting || firstRecordOfPorts || adoption.HasUnsavedOperatorValues(intent.adoptionRequest(), intent.manualSettings) {
 		return intent.Settings(actual, false)
 	}
 	next := intent.lastAppliedWithManualCIDRs()

@@ -24,7 +24,7 @@ func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBa
 	style := address.IngressStyle{
 		IPMode: intent.request.IPMode, TerminatesTLS: port.AnyTerminatesTLS(intent.request.Ports),
 		ProxyProtocol: slices.ContainsFunc(intent.request.Ports, func(p port.Port) bool { return p.PoolProtocol.IsProxy() }),
-		UseHostname:   intent.request.Config.EnableIngressHostname, HostnameSuffix: intent.request.Config.IngressHostnameSuffix,
+		UseHostname:   intent.request.IngressHostname, HostnameSuffix: intent.request.Config.IngressHostnameSuffix,
 	}
 	status := &v1.LoadBalancerStatus{}
 	for _, ip := range address.Published(intent.request.Address, desired, actual) {

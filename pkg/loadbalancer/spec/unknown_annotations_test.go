@@ -119,7 +119,7 @@ func TestUnknownAnnotations_AdviceHasSameMeaning(t *testing.T) {
 		{"tls-secret", "db", spec.Prefix + "tls-secrets"},
 		{"tls-to-member", "true", spec.Prefix + "tls-to-members"},
 		{"internal-ip", "10.0.0.5", ""},
-		{"pool-enable-tls", "true", ""},
+		{"backend-enable-tls", "true", ""},
 		{"client-ca-cert", "ca", ""},
 		{"restrict", "all", ""},
 	} {

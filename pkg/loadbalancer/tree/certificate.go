@@ -3,6 +3,8 @@ package tree
 import (
 	"strings"
 	"time"
+
+	"k8s.io/utils/ptr"
 )
 
 // Certificate is a certificate with its key that the controller stored in Barbican for a Service.
@@ -39,4 +41,13 @@ func (s *ListenerSettings) Refs() []string {
 		refs = append(refs, *s.DefaultTLSContainerRef)
 	}
 	return append(refs, s.SNIContainerRefs...)
+}
+
+// KeyRefs returns the references of the certificates whose private keys the listener and its pool use.
+func (l *Listener) KeyRefs() []string {
+	refs := l.Settings.Refs()
+	if l.Pool != nil && ptr.Deref(l.Pool.Settings.TLSContainerRef, "") != "" {
+		refs = append(refs, *l.Pool.Settings.TLSContainerRef)
+	}
+	return refs
 }

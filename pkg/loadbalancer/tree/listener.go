@@ -3,6 +3,8 @@ package tree
 import (
 	"cmp"
 	"fmt"
+
+	"k8s.io/utils/ptr"
 )
 
 // Protocol is a listener's or a pool's protocol, in Octavia's spelling.
@@ -65,9 +67,6 @@ type Listener struct {
 	Pool *Pool
 	// L7Policies is the number of L7 policies on the listener. The controller never writes L7 policies.
 	L7Policies int
-	// RequiresClientCertificate is true if clients must present a TLS certificate. The controller never writes this
-	// setting.
-	RequiresClientCertificate bool
 
 	Provisioning Provisioning
 }
@@ -77,6 +76,11 @@ func (l *Listener) Key() Key { return Key{Transport: l.Protocol.Transport(), Por
 
 // TerminatesTLS reports whether the listener, which may be nil, terminates TLS.
 func (l *Listener) TerminatesTLS() bool { return l != nil && l.Protocol == TerminatedHTTPS }
+
+// RequiresClientCertificate reports whether clients must present a TLS certificate.
+func (l *Listener) RequiresClientCertificate() bool {
+	return ptr.Deref(l.Settings.ClientAuthentication, "") == "MANDATORY"
+}
 
 // ListenerSettings holds the mutable settings of a listener. A field is nil if the controller leaves the setting
 // unchanged, or if the API version or provider does not support it.
@@ -95,6 +99,9 @@ type ListenerSettings struct {
 	TLSCiphers             *string  // OpenSSL list (API 2.15)
 	ALPNProtocols          []string // in order of preference (API 2.20)
 	HSTS                   *HSTS    // API 2.27
+	// ClientAuthentication is NONE, OPTIONAL or MANDATORY. The references are those of the CA that verifies the clients,
+	// and of its revocation list (API 2.8).
+	ClientAuthentication, ClientCATLSContainerRef, ClientCRLContainerRef *string
 	// InsertHeaders has entries such as "X-Forwarded-For": "true". It applies only to HTTP and TERMINATED_HTTPS.
 	InsertHeaders map[string]string
 }

@@ -52,6 +52,29 @@ type PoolSettings struct {
 	Persistence *Persistence
 	// TLSEnabled is true if the load balancer uses TLS to connect to the members.
 	TLSEnabled *bool
+	// The references are Barbican URLs of the certificate that the load balancer presents to the members, the CA that
+	// verifies the members, and that CA's revocation list (API 2.8).
+	TLSContainerRef, CATLSContainerRef, CRLContainerRef *string
+	TLSVersions                                         []string // sorted (API 2.18)
+	TLSCiphers                                          *string  // OpenSSL list (API 2.15)
+	ALPNProtocols                                       []string // in order of preference (API 2.24)
+}
+
+// TLS returns a copy that contains only the TLS settings.
+func (s *PoolSettings) TLS() PoolSettings {
+	tls := *s
+	tls.AdminUp, tls.Method, tls.Persistence = nil, nil, nil
+	return tls
+}
+
+// HasCertificates reports whether the pool has a client certificate or a CA.
+func (s *PoolSettings) HasCertificates() bool {
+	return ptr.Deref(s.TLSContainerRef, "") != "" || ptr.Deref(s.CATLSContainerRef, "") != ""
+}
+
+// HasCA reports whether the pool uses TLS, and has a CA for the certificates of its members.
+func (s *PoolSettings) HasCA() bool {
+	return ptr.Deref(s.TLSEnabled, false) && ptr.Deref(s.CATLSContainerRef, "") != ""
 }
 
 // Persistence holds the session persistence settings of a pool.

@@ -101,7 +101,7 @@ func (c *Client) Endpoints() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := []string{c.endpoints["identity"], c.endpoints["network"], c.endpoints["compute"], c.endpoints["image"]}
-	for _, service := range []string{Balancing, Storage, "key-manager"} { // which not every cloud has
+	for _, service := range []string{Balancing, Storage, keyManager} { // which not every cloud has
 		if endpoint := c.endpoints[service]; endpoint != "" {
 			all = append(all, endpoint)
 		}

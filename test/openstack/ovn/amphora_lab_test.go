@@ -4,6 +4,7 @@ package ovn_test
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"os"
@@ -37,6 +38,8 @@ type lab struct {
 	t *testing.T
 	// proxies are the NodePorts and health ports at which the nodes answer.
 	proxies map[int32]bool
+	// memberTLS has the TLS settings of the nodes that speak TLS at new NodePorts.
+	memberTLS map[string]*tls.Config
 }
 
 // openAmphoraCloud is openCloud for tests that need real amphorae, and skips them elsewhere.
@@ -130,7 +133,7 @@ func (l *lab) followService(s *corev1.Service) {
 		}
 		l.proxies[port] = true
 		for name, node := range l.nodes {
-			backend(l.t, node.Host, fmt.Sprint(":", port), func() bool { return healthy(name) })
+			tlsBackend(l.t, node.Host, fmt.Sprint(":", port), func() bool { return healthy(name) }, l.memberTLS[name])
 		}
 	}
 	for _, port := range s.Spec.Ports {

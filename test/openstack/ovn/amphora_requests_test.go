@@ -27,6 +27,12 @@ import (
 // A request for /only/NAME gets 202 from the host of that name, and 404 from the others.
 func backend(t *testing.T, h packets.Host, address string, healthy func() bool) net.Addr {
 	t.Helper()
+	return tlsBackend(t, h, address, healthy, nil)
+}
+
+// tlsBackend is a backend that speaks TLS, unless secure is nil.
+func tlsBackend(t *testing.T, h packets.Host, address string, healthy func() bool, secure *tls.Config) net.Addr {
+	t.Helper()
 	var listener net.Listener
 	if err := h.Within(func() (err error) {
 		listener, err = net.Listen("tcp", address)
@@ -35,6 +41,9 @@ func backend(t *testing.T, h packets.Host, address string, healthy func() bool) 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = listener.Close() })
+	if secure != nil {
+		listener = tls.NewListener(listener, secure)
+	}
 	serve := func(conn net.Conn) {
 		defer conn.Close()
 		in, answer := bufio.NewReader(conn), h.Name

@@ -28,6 +28,7 @@ var amphoraScenarios = []scenario{
 	{"a renewal loses no request", renewal},
 	{"a key that would be refused leaves the last certificate serving", refusedKeys},
 	{"ciphers that HAProxy refuses hold up no other change", refusedCiphers},
+	{"a member with a certificate of another CA gets no request", verifiedMembers},
 	{"a node that is excluded loses no request", excludedNode},
 	{"the readiness gate stays closed for a pod that never answers", gateOfSilentPod},
 	{"affinity outlasts a reload of HAProxy", affinityAcrossChanges},

@@ -44,6 +44,8 @@ var referenceKinds = map[string]objectKind{
 	"port-id":                   portKind,
 	"default-tls-container-ref": certificateKind,
 	"sni-container-refs":        certificateKind,
+	"pool-ca-tls-container-ref": certificateKind,
+	"pool-tls-container-ref":    certificateKind,
 	"vip-security-group-ids":    {noun: "a security group", listCommand: "openstack security group list"},
 	"flavor-id":                 {noun: "a load balancer flavor", listCommand: "openstack loadbalancer flavor list", notFoundMessage: "Invalid flavor_id"},
 	"availability-zone":         {noun: "a load balancer availability zone", listCommand: "openstack loadbalancer availabilityzone list", notFoundMessage: "Invalid availability zone"},

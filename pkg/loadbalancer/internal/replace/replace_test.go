@@ -142,7 +142,7 @@ func TestPlanListenersOfInvalidServices(t *testing.T) {
 		"unknown members":      {func(f *sharedFixture) { f.guest.ReliableValues.Members = false }, 0},
 		"other protocol":       {func(f *sharedFixture) { f.rs.desired[1].Balancer.Listeners[0].Protocol = tree.HTTP }, 0},
 		"manual source ranges": {func(f *sharedFixture) { f.old.Listeners[1].Settings.AllowedCIDRs = []string{"192.0.2.0/24"} }, 0},
-		"client certificates":  {func(f *sharedFixture) { f.old.Listeners[1].RequiresClientCertificate = true }, 0},
+		"client certificates":  {func(f *sharedFixture) { f.old.Listeners[1].Settings.ClientAuthentication = new("MANDATORY") }, 0},
 	}.run(t, func(f *sharedFixture) int {
 		f.guest.InvalidErr = errTest
 		f.rs.planListenersOfInvalidServices()

@@ -11,7 +11,8 @@ import (
 
 // ManualSettings are values that were set directly in Octavia before this controller took over the load balancer. Each
 // is treated as if the Service requested it, until the Service or cloud.conf specifies that setting. The values also
-// apply when the load balancer is replaced. A nil map means that the controller did not take over a load balancer.
+// apply when the load balancer is replaced. Protections that the controller leaves to the operator are saved here for any
+// load balancer. A nil map means that there are none, and that the controller did not take over a load balancer.
 type ManualSettings map[ManualSettingKey]string
 
 // ManualSettingKey identifies a value that was set directly in Octavia.

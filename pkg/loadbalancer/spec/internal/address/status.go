@@ -68,7 +68,7 @@ type IngressStyle struct {
 	IPMode string
 	// ProxyProtocol and TerminatesTLS are true if any port does that.
 	ProxyProtocol, TerminatesTLS bool
-	// UseHostname and HostnameSuffix are enable-ingress-hostname and ingress-hostname-suffix in cloud.conf.
+	// UseHostname and HostnameSuffix are the settings enable-ingress-hostname and ingress-hostname-suffix.
 	UseHostname    bool
 	HostnameSuffix string
 }

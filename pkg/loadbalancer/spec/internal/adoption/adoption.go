@@ -5,6 +5,9 @@
 // the Service nor cloud.conf specifies such a value, Capture finds it, and the controller saves it in the
 // load-balancer-settings annotation. The code calls these values manual settings. Later reconciles Load and Refresh
 // them, and package kept merges them into the ports. Allowed CIDRs have their own rules; see manualRanges.
+//
+// The rows that are left to the operator, such as the CA of a pool, are saved in the same way for every load balancer,
+// including those that the controller created. See SaveOperatorValues.
 package adoption
 
 import (
@@ -86,13 +89,20 @@ func (r *Request) upstreamBehaviorStillApplies(name string) bool {
 
 // settingsThatDetermine returns the names of all settings that can determine the value of the given setting. For example,
 // the result for protocol includes x-forwarded-for, because that annotation turns a TCP listener into an HTTP listener.
-func settingsThatDetermine(name string) []string {
+func settingsThatDetermine(p *port.Port, name string) []string {
 	choosesProtocol := []string{setting.Protocol, setting.UseAppProtocol, setting.TLSContainer, setting.TLSSecrets}
 	switch name {
 	case setting.TLSContainer:
 		return choosesProtocol
 	case setting.Protocol:
 		return append(choosesProtocol, port.HeaderAnnotations...)
+	case setting.TLSToMembers:
+		return []string{setting.TLSToMembers, setting.PoolTLS}
+	case setting.PoolTLS:
+		if p.PoolProtocol == tree.HTTP {
+			return []string{setting.TLSToMembers, setting.PoolTLS}
+		}
+		return []string{setting.PoolTLS}
 	case setting.SNIContainers:
 		return []string{setting.SNIContainers, setting.TLSSecrets}
 	case setting.MonitorProtocol, stored.HealthMonitorPort:
@@ -108,7 +118,7 @@ func settingsThatDetermine(name string) []string {
 
 // specifies reports whether the Service or cloud.conf explicitly determines a setting of the port.
 func (r *Request) specifies(p *port.Port, name string) bool {
-	return slices.ContainsFunc(settingsThatDetermine(name), func(name string) bool {
+	return slices.ContainsFunc(settingsThatDetermine(p, name), func(name string) bool {
 		return p.Annotations.Specifies(name) || r.isSetByConfigOrSpec(p, name)
 	})
 }

@@ -58,13 +58,14 @@ func Capture(r *Request, b *Balancer) stored.ManualSettings {
 	c.saveUpstreamBehavior()
 	r.dropObsolete(c.saved)
 	updateRanges(r, b, c.saved, map[string]string{})
+	SaveOperatorValues(r, b.Listeners.Existing, c.saved)
 	return c.saved
 }
 
 // save saves a value found in Octavia so that the port keeps it. It skips settings that the Service or cloud.conf
 // specifies, and values left over from a removed annotation.
 func (c *capture) save(p *port.Port, name, value string) {
-	if !c.request.specifies(p, name) && !slices.ContainsFunc(settingsThatDetermine(name), p.Annotations.WasApplied) {
+	if !c.request.specifies(p, name) && !slices.ContainsFunc(settingsThatDetermine(p, name), p.Annotations.WasApplied) {
 		c.saved[stored.ManualSettingKey{Name: name, Port: p.Key.String()}] = value
 	}
 }
@@ -195,17 +196,17 @@ func Refresh(r *Request, b *Balancer, saved stored.ManualSettings) stored.Manual
 		}
 	}
 	updateRanges(r, b, next, r.LastApplied.ManualSettingsFor(r.Service.String()).AllowedCIDRsByPort())
+	SaveOperatorValues(r, b.Listeners.Existing, next)
 	return next
 }
 
 // cloudOverridesSavedValue reports whether a listener's current value in Octavia overrides the value saved in the
 // load-balancer-settings annotation. This applies to:
 //   - certificates, which operators renew in Octavia
-//   - settings for which Octavia fills in a default, which cannot be told apart from an operator's choice
 //   - values that were too long to save, and for which the annotation has the placeholder stored.ValueTooLong
 func cloudOverridesSavedValue(name, value string) bool {
-	a := setting.ByName[name]
-	return a.Certificate || a.Default == setting.OctaviasDefault || value == stored.ValueTooLong
+	isCertificate := name == setting.TLSContainer || name == setting.SNIContainers
+	return isCertificate || value == stored.ValueTooLong
 }
 
 func currentValue(l *tree.Listener, name string) (value string, known bool) {

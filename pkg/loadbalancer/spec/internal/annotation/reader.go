@@ -102,10 +102,11 @@ func (s Scope) Text(name, defaultValue string) setting.Value[string] {
 	return setting.Value[string]{Value: defaultValue}
 }
 
-// Specifies reports whether an annotation specifies the named setting. An Enum with an empty value does not.
+// Specifies reports whether an annotation specifies the named setting. An empty value does not if the setting is an Enum, or
+// is left to the operator.
 func (s Scope) Specifies(name string) bool {
-	found := s.Text(name, "")
-	return found.Key != "" && (found.Value != "" || setting.ByName[name].Kind != setting.Enum)
+	found, emptyIsUnset := s.Text(name, ""), setting.ByName[name].Kind == setting.Enum || setting.RowByName[name].IsLeftToOperator()
+	return found.Key != "" && (found.Value != "" || !emptyIsUnset)
 }
 
 // InvalidKey returns the key of the setting's annotation if its value is invalid, and "" otherwise. If the port has a

@@ -75,12 +75,16 @@ type Port struct {
 	HasManualCIDRs bool
 	// TerminatesTLS is true if the port's listener will terminate TLS.
 	TerminatesTLS bool
-	// TLSConflict is set if the port requests TLS to its members together with the PROXY protocol.
+	// TLSConflict is set if the port requests TLS to its members, and cannot have it.
 	TLSConflict *TLSConflict
 }
 
-// TLSConflict has the keys of the annotations that request TLS to the members and the PROXY protocol.
-type TLSConflict struct{ TLSKey, ProxyKey string }
+// TLSConflict says why a port would send plain text to its members.
+type TLSConflict struct {
+	// Key is the annotation that has no effect. Setting is its name if it is one that turns on TLS, and otherwise "".
+	Key, Setting  string
+	Cause, Advice string
+}
 
 // Config holds the keys of cloud.conf that affect access.
 type Config struct{ InternalLB, ManageSecurityGroups, AllowUnenforcedRanges bool }

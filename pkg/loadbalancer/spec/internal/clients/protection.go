@@ -197,30 +197,35 @@ func (e *RefusedPortsError) Error() string {
 	return "not opening " + ports + ": " + e.Err.Error()
 }
 
-// checkTLSToMembers checks that each port that decrypts or parses requests can encrypt them again, if the Service
-// requests that. A pool that uses the PROXY protocol does not.
+// checkTLSToMembers checks that each port can encrypt the traffic to its members, if the Service requests that.
 func (s *service) checkTLSToMembers() (result findings) {
-	hasConflict := func(p *Port) bool { return p.TLSConflict != nil }
-	first := lists.Find(lists.Pointers(s.Ports), hasConflict)
-	if first == nil {
-		return result
+	seen := map[TLSConflict]bool{}
+	for _, p := range lists.Pointers(s.Ports) {
+		if p.TLSConflict == nil || seen[*p.TLSConflict] {
+			continue
+		}
+		c := *p.TLSConflict
+		seen[c] = true
+		message := c.Cause + ", so the members would get plain text"
+		result.addMissing(missingProtection{
+			problem: problem.Problem{Key: c.Key, Message: message, Advice: c.Advice},
+			warning: problem.Notice{Reason: problem.SettingNotSupported, Message: c.Key + " " + c.Cause + ", so the members get requests in plain text; " + c.Advice},
+			affects: func(p *Port) bool { return p.TLSConflict != nil && *p.TLSConflict == c },
+			widens:  func(p *Port) bool { return c.Setting != "" && s.membersGotTLS(p, c.Setting) },
+		})
 	}
-	key, proxyKey := first.TLSConflict.TLSKey, first.TLSConflict.ProxyKey
-	const advice = "turn one of them off, for the port or for the Service"
-	result.addMissing(missingProtection{
-		problem: problem.Problem{Key: key, Message: "cannot be used together with " + proxyKey + ", which would send requests to the members in plain text", Advice: advice},
-		warning: problem.Notice{Reason: problem.SettingNotSupported, Message: key + " has no effect together with " + proxyKey + ", so the members get requests in plain text; " + advice},
-		affects: hasConflict,
-		widens: func(p *Port) bool {
-			switch l := s.actualListener(p.Key); {
-			case l != nil && !l.Protocol.ParsesHTTP(): // it passes TLS through
-				return true
-			case l != nil && l.Pool != nil:
-				return ptr.Deref(l.Pool.Settings.TLSEnabled, false)
-			default:
-				return s.hadProtection(setting.TLSToMembers)
-			}
-		},
-	})
 	return result
+}
+
+// membersGotTLS reports whether the traffic to the members of a port that serves was encrypted so far. name is the setting
+// that requests it.
+func (s *service) membersGotTLS(p *Port, name string) bool {
+	switch l := s.actualListener(p.Key); {
+	case l != nil && name == setting.TLSToMembers && !l.Protocol.ParsesHTTP(): // it passes TLS through
+		return true
+	case l != nil && l.Pool != nil:
+		return ptr.Deref(l.Pool.Settings.TLSEnabled, false)
+	default: // pool-enable-tls is also recorded while it has no effect, but then the admitted ports are too
+		return s.hadProtection(name) && (name == setting.TLSToMembers || !s.Last.AdmittedPorts.HasValue())
+	}
 }

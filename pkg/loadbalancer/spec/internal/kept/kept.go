@@ -68,6 +68,7 @@ func (m *Merger) Merge(requested *port.Port) (port.Effective, problem.Problems) 
 	if len(m.in.Manual) > 0 || len(p.Annotations.Invalid) > 0 {
 		m.mergeValues(&p)
 	}
+	m.mergeMemberTLS(&p)
 	check, monitorPort := m.chooseCheck(&p)
 	return port.Effective{Port: p, Check: check, MonitorPort: monitorPort}, problems
 }
@@ -84,6 +85,23 @@ func (m *Merger) mergeValues(p *port.Port) {
 		p.Values[row.Name] = text
 		if row.Name == setting.Method { // it counts as requested, so that session affinity does not change it
 			p.RequestedBy[row.Name] = row.Key()
+		}
+	}
+}
+
+// mergeMemberTLS combines the two settings that turn on TLS to the members, so that either is enough. A pool without TLS
+// does not get the certificates that the Service requests.
+func (m *Merger) mergeMemberTLS(p *port.Port) {
+	// A pool that is recreated with the PROXY protocol keeps the TLS that an operator turned on.
+	if manual, _ := m.in.Manual.ValueForPort(p.Key, setting.TLSToMembers); manual == "true" && p.ListenerProtocol.ParsesHTTP() {
+		p.Values[setting.PoolTLS] = manual
+	}
+	if p.Values[setting.PoolTLS] == "true" {
+		delete(p.Values, setting.TLSToMembers)
+	}
+	for _, name := range port.MemberCertificates {
+		if p.RequestedBy[name] != "" && !p.EncryptsToMembers() {
+			p.Values[name] = ""
 		}
 	}
 }

@@ -72,6 +72,7 @@ func Build(in *Input, p port.Effective) (*tree.Listener, problem.Report) {
 	if !supported { // the Service is rejected, but the port's members must still be updated
 		l.Protocol, l.Pool.Protocol = p.Key.Transport, p.Key.Transport
 	}
+	b.checkL7Policies(l)
 	b.keepAdoptedPool(l.Pool)
 	if in.Capabilities.Has(tree.Tags) {
 		l.Tags, l.Pool.Tags = []string{in.BalancerName}, []string{in.BalancerName}
@@ -109,7 +110,7 @@ func (b *builder) build() *tree.Listener {
 func (b *builder) useProtocolsOf(l *tree.Listener) {
 	p := b.port
 	for _, row := range setting.Rows {
-		if row.On != setting.AllPorts {
+		if row.On != setting.AllPorts && row.On != setting.TCPPools {
 			delete(p.Values, row.Name)
 		}
 		if row.On == setting.HTTPPools {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"k8s.io/utils/ptr"
+
 	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/setting"
@@ -42,6 +44,7 @@ func (b *builder) checkValues() {
 		switch key := p.RequestedBy[row.Name]; {
 		case key == "" || caps.Has(row.Feature):
 		case row.On == setting.HTTPPools && p.PoolProtocol != tree.HTTP: // it is meant for other ports
+		case row.On == setting.TCPPools: // package clients keeps new ports closed
 		case row.Importance == setting.Optional:
 			b.report.WarnUnsupported(caps, row.Name, key)
 		default:
@@ -75,6 +78,10 @@ func CheckMonitor(caps tree.Capabilities, p *port.Effective, pool *tree.Pool) (r
 		report.Advise(problem.SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
 			"set the path in the pods' readinessProbe", check.Key, p.Key)
 	}
+	if verifiesNothing(caps, pool) {
+		report.Warn(problem.SettingNotSupported, "port %s accepts any certificate of a member, because an amphora ignores the CA of a pool with an HTTPS health monitor; "+
+			"set annotation %s: http, which makes the checks use the pool's TLS", p.Key, setting.Prefix+setting.MonitorProtocol)
+	}
 	// A node without a pod drops packets to the NodePort. A TCP monitor detects that. A UDP monitor cannot, because it
 	// treats a missing reply as success.
 	const cannotProbe = "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s"
@@ -89,6 +96,22 @@ func CheckMonitor(caps tree.Capabilities, p *port.Effective, pool *tree.Pool) (r
 		report.Warn(problem.UnwatchedTraffic, cannotProbe, p.Key, problem.DescribeOctavia(caps), remedy)
 	}
 	return report
+}
+
+// verifiesNothing reports whether the pool's health monitor keeps its CA from taking effect. See Port.RequestedCheck.
+func verifiesNothing(caps tree.Capabilities, pool *tree.Pool) bool {
+	hasRevocationList := ptr.Deref(pool.Settings.CRLContainerRef, "") != ""
+	return pool.Settings.HasCA() && !hasRevocationList && !caps.ThirdParty() && pool.Monitor != nil && pool.Monitor.Type == "HTTPS"
+}
+
+// checkL7Policies rejects a change of protocol that would delete the L7 policies of the Service's listener. They may be
+// what blocks or redirects some requests.
+func (b *builder) checkL7Policies(desired *tree.Listener) {
+	if own := b.Existing.ByKey[desired.Key()]; own != nil && own.L7Policies > 0 && own.Protocol != desired.Protocol {
+		b.report.Reject("port "+desired.Key().String(), "",
+			fmt.Sprintf("cannot change from %s to %s, because the L7 policies of listener %s would be lost", own.Protocol, desired.Protocol, own.ID),
+			"delete the policies in Octavia first, or undo the change")
+	}
 }
 
 // explainMissingMonitor says why a port has no monitor that queries kube-proxy, although the cloud supports one.

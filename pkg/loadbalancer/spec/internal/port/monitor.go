@@ -62,7 +62,7 @@ func (p *Port) readHTTPCheck(s annotation.Scope) {
 func (p *Port) assumedMemberScheme() string {
 	app := strings.ToLower(ptr.Deref(p.Spec.AppProtocol, ""))
 	passesTLS := p.ListenerProtocol == tree.TCP && (appProtocols[app] == tree.HTTPS || app == "" && p.Spec.Port == 443)
-	if passesTLS || p.ListenerProtocol == tree.HTTPS || p.Requests(setting.TLSToMembers) {
+	if passesTLS || p.ListenerProtocol == tree.HTTPS || p.EncryptsToMembers() {
 		return "https"
 	}
 	return "http"
@@ -92,7 +92,14 @@ func (p *Port) RequestedCheck(caps tree.Capabilities) *tree.Monitor {
 	case local:
 		return &tree.Monitor{Type: "HTTP", HTTPMethod: new("GET"), URLPath: new(KubeProxyPath), ExpectedCodes: new("200")}
 	case m.HTTP != nil && caps.Has(tree.Layer7):
-		return &tree.Monitor{Type: m.HTTP.Protocol, HTTPMethod: &m.HTTP.Method, URLPath: &m.HTTP.Path, ExpectedCodes: &m.HTTP.Codes}
+		check := &tree.Monitor{Type: m.HTTP.Protocol, HTTPMethod: &m.HTTP.Method, URLPath: &m.HTTP.Path, ExpectedCodes: &m.HTTP.Codes}
+		// In an amphora, an HTTPS monitor turns off the verification of the members, even for the requests of clients. An
+		// HTTP monitor uses the pool's TLS settings.
+		// Source: octavia/common/jinja/haproxy/combined_listeners/templates/macros.j2, member_macro.
+		if p.RequestsCA() && !caps.ThirdParty() {
+			check.Type = "HTTP"
+		}
+		return check
 	case p.Key.Transport == tree.UDP:
 		return &tree.Monitor{Type: "UDP-CONNECT"}
 	default:

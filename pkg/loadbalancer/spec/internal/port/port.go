@@ -4,6 +4,7 @@ package port
 
 import (
 	"cmp"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -85,6 +86,7 @@ func Read(r *annotation.Reader, in Input) []Port {
 		p.chooseProtocols(tcpScope, in.Config)
 		p.readRows(s, in.Config)
 		p.readTLSSettings(tcpScope, in.Config)
+		p.checkMemberTLS(tcpScope, in.Config)
 		p.readHTTPCheck(tcpScope)
 		p.Key = tree.Key{Transport: p.ListenerProtocol.Transport(), Port: int(spec.Port)}
 		if !p.UsesPodMembers && in.Service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
@@ -94,6 +96,9 @@ func Read(r *annotation.Reader, in Input) []Port {
 	}
 	if !AnyTerminatesTLS(all) {
 		rejectUnusedTLSSettings(r)
+	}
+	if !slices.ContainsFunc(in.Service.Spec.Ports, IsTCP) {
+		rejectUnusedMemberTLS(r)
 	}
 	return all
 }
@@ -109,6 +114,8 @@ func (p *Port) readRows(s annotation.Scope, conf *config.LoadBalancer) {
 		}
 		byDefault, hasDefault := row.DefaultValue(conf)
 		switch requested := s.Canonical(row.Name, byDefault); {
+		case row.IsLeftToOperator() && requested.Value == "false" && row.Kind == setting.Bool:
+			p.Values[row.Name] = requested.Value
 		case requested.Value != "" && requested.Value != byDefault:
 			p.Values[row.Name], p.RequestedBy[row.Name] = requested.Value, requested.Key
 			if requested.PerPort && !hasSetting {
@@ -117,7 +124,7 @@ func (p *Port) readRows(s annotation.Scope, conf *config.LoadBalancer) {
 		case hasDefault:
 			p.Values[row.Name] = byDefault
 		case s.WasApplied(row.Name):
-			p.Values[row.Name] = "" // the annotation was removed, so reset the field to Octavia's default
+			p.Values[row.Name] = row.Usual[0] // the annotation was removed, so reset the field to Octavia's default
 		}
 	}
 }

@@ -157,9 +157,3 @@ func (l layer7Settings) rejectIfPerPort(s annotation.Scope, message string) {
 		s.RejectConflictingValue(l.proxy.Key, l.proxy.Value, message, advice)
 	}
 }
-
-// DropsTLSToMembers reports whether the port requests TLS to its members, but sends them its requests in plain text
-// because it also requests the PROXY protocol.
-func (p *Port) DropsTLSToMembers() bool {
-	return p.ListenerProtocol.ParsesHTTP() && p.PoolProtocol.IsProxy() && p.RequestedBy[setting.TLSToMembers] != ""
-}

@@ -91,8 +91,11 @@ func (r *Request) keepValuesOfInvalidAnnotations() (report problem.Report) {
 	if invalid.Has(setting.SubnetID) {
 		r.Address.VIP.Subnet.Value = cmp.Or(last.SubnetID.Value(), r.Address.VIP.Subnet.Value)
 	}
-	derived := r.Config.EnableIngressHostname && strings.HasSuffix(r.PublishedIngress.Hostname, r.Config.IngressHostnameSuffix)
-	if invalid.Has(setting.PublishedHostname) && !derived {
+	hasSuffix := strings.HasSuffix(r.PublishedIngress.Hostname, r.Config.IngressHostnameSuffix)
+	if invalid.Has(setting.IngressHostname) && (hasSuffix || r.PublishedIngress.IP != "") {
+		r.IngressHostname = r.PublishedIngress.IP == ""
+	}
+	if derived := r.IngressHostname && hasSuffix; invalid.Has(setting.PublishedHostname) && !derived {
 		r.Hostname = r.PublishedIngress.Hostname
 	}
 	if invalid.Has(setting.IPMode) {

@@ -54,6 +54,8 @@ type Request struct {
 
 	KeepFloatingIP   bool
 	Hostname, IPMode string
+	// IngressHostname is true if an address with the PROXY protocol is published as a hostname.
+	IngressHostname bool
 	// MayBeMeantInternal is true if an unknown key may mean that the Service is internal.
 	MayBeMeantInternal bool
 	// WhitespaceIgnoredKeys lists the annotations that are ignored because of white space. See isIgnoredForWhitespace.
@@ -113,6 +115,7 @@ func (r *reader) parse(in Input) (Request, problem.Report) {
 
 		KeepFloatingIP: s.Bool(setting.KeepFloatingIP, in.Config.KeepFloatingIP).Value || keys.MayAskToKeepFloatingIP(),
 		Hostname:       s.Hostname(setting.PublishedHostname).Value, IPMode: s.Enum(setting.IPMode, "").Value, MayBeMeantInternal: keys.MayMeanInternal,
+		IngressHostname: s.Bool(setting.IngressHostname, in.Config.EnableIngressHostname).Value,
 	}
 	if r.HasIngress {
 		request.PublishedIngress = in.Service.Status.LoadBalancer.Ingress[0]

@@ -30,7 +30,7 @@ func FloatingIP(address string) Value { return Value{"floating-ip", address} }
 
 // Split splits a setting's value into items that can be compared with the values in the cloud.
 func Split(name, value string) []Value {
-	a, items := setting.ByName[name], []string{strings.TrimSpace(value)}
+	a, items := setting.Lookup(name), []string{strings.TrimSpace(value)}
 	if a.Kind == setting.UUIDs || a.Kind == setting.List && a.Certificate {
 		items = setting.SplitCommas(value)
 	}
@@ -45,7 +45,7 @@ func Split(name, value string) []Value {
 
 // Forbidden returns the items of a setting's value that cloud.conf forbids, including those that are exempt.
 func Forbidden(conf *config.LoadBalancer, name, value string) []Value {
-	by := setting.ByName[name].Restriction()
+	by := setting.Lookup(name).Restriction()
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
 		return nil
 	}
@@ -60,7 +60,11 @@ var advice = map[config.Restriction]string{
 
 // Problem returns the problem with a value that a restriction forbids.
 func Problem(by config.Restriction, key, value string) problem.Problem {
-	return problem.Problem{Key: key, Value: value, Message: "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)", Advice: advice[by]}
+	p := problem.Problem{Key: key, Value: value, Message: "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)", Advice: advice[by]}
+	if row := setting.RowByName[setting.NameOf(key)]; row != nil && row.On == setting.TCPPools { // tls-secrets is only for listeners
+		p.Advice = "remove it, or ask the cluster's administrator to allow it"
+	}
+	return p
 }
 
 // FloatingSubnetAnnotations select the subnet of a new floating IP. They are allowed on a Service that already has a
