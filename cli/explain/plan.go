@@ -156,7 +156,7 @@ func (f *serviceFacts) isCosmetic(s step.Step) bool {
 		}
 		return s.Pool == nil && reflect.ValueOf(s.Settings).IsZero()
 	case plan.UpdatePool:
-		return s.Settings == tree.PoolSettings{}
+		return reflect.ValueOf(s.Settings).IsZero()
 	case plan.DeleteDefaultRule:
 		return s.Redundant
 	case plan.DeleteRule:
