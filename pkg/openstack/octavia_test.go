@@ -108,7 +108,7 @@ func asDesired(created, desired tree.Balancer) tree.Balancer {
 		p.MemberIDs, p.ListenerIDs, p.MonitorID = nil, nil, ""
 		p.Tags, p.Members = keepIf(wanted.Tags != nil, p.Tags), keepIf(wanted.Members != nil, p.Members)
 		if wanted.Settings.AdminUp == nil {
-			p.Settings.AdminUp, p.Settings.TLSEnabled = nil, nil
+			p.Settings = tree.PoolSettings{Method: p.Settings.Method, Persistence: p.Settings.Persistence}
 		}
 		for m := range p.Members {
 			p.Members[m].ID, p.Members[m].Provisioning, p.Members[m].Operating = "", "", ""

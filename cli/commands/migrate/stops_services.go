@@ -149,6 +149,8 @@ func (c *change) poolLosses(s plan.UpdatePool) []string {
 	return slices.Concat(
 		when(had.Type != "" && ptr.Deref(desired.Persistence, had).Type != had.Type, "lose its session persistence "+had.Type),
 		when(ptr.Deref(actual.TLSEnabled, false) && !ptr.Deref(desired.TLSEnabled, true), "stop using TLS to its members"),
+		when(!ptr.Deref(actual.TLSEnabled, true) && ptr.Deref(desired.TLSEnabled, false), "start using TLS to its members"),
+		when(ptr.Deref(desired.CATLSContainerRef, "") != "" && !ptr.Equal(actual.CATLSContainerRef, desired.CATLSContainerRef), "verify its members with another CA"),
 	)
 }
 

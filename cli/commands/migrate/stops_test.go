@@ -44,7 +44,10 @@ func TestServiceStops(t *testing.T) {
 			AllowedCIDRs: []string{"10.0.0.0/16"}, InsertHeaders: map[string]string{"X-Forwarded-Proto": "True"},
 			SNIContainerRefs: []string{"a"}, TimeoutClientData: new(100), HSTS: &tree.HSTS{MaxAge: 1},
 		}}},
-		Pools: []tree.Pool{{ID: "p", ListenerIDs: []string{"l"}, Settings: tree.PoolSettings{Persistence: &tree.Persistence{Type: "SOURCE_IP"}, TLSEnabled: new(true)}}},
+		Pools: []tree.Pool{
+			{ID: "p", ListenerIDs: []string{"l"}, Settings: tree.PoolSettings{Persistence: &tree.Persistence{Type: "SOURCE_IP"}, TLSEnabled: new(true)}},
+			{ID: "plain", Settings: tree.PoolSettings{TLSEnabled: new(false)}},
+		},
 	}
 	listener := func(s tree.ListenerSettings) step.Step { return plan.UpdateListener{ID: "l", Settings: s} }
 	pool := func(s tree.PoolSettings) step.Step { return plan.UpdatePool{Pool: plan.PoolRef{ID: "p"}, Settings: s} }
@@ -76,6 +79,8 @@ func TestServiceStops(t *testing.T) {
 		"sooner":                  {listener(tree.ListenerSettings{TimeoutClientData: new(50)})},
 		"session persistence":     {pool(tree.PoolSettings{Persistence: &tree.Persistence{}})},
 		"TLS to its members":      {pool(tree.PoolSettings{TLSEnabled: new(false)})},
+		"start using TLS":         {plan.UpdatePool{Pool: plan.PoolRef{ID: "plain"}, Settings: tree.PoolSettings{TLSEnabled: new(true)}}},
+		"another CA":              {pool(tree.PoolSettings{CATLSContainerRef: new("ca")})},
 		"send traffic to node":    {removeMember("10.0.0.1")},
 		"all members":             {plan.SetMembers{Removed: []tree.Target{{}}}},
 		"health monitor":          {plan.DeleteMonitor{}},
