@@ -121,6 +121,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 			return reported, fmt.Errorf("list security groups: %w", err)
 		}
 	}
+	c.inventory.ExpireProvisionalReads()
 	c.enqueueAll(request{priority: priorityBackground, since: began}) // before Barbican, which most repairs do not need
 	again := slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate })
 	stored := c.certificateLister.latest(ctx, func() []tree.Certificate { return c.listUnusedCertificates(ctx, cluster, again) })

@@ -253,10 +253,15 @@ func (a *assigner) decideIfInternal() {
 	a.assigned.Claims.StaysInternal = a.claim.Undecided && a.claim.Internal
 }
 
+// IsGroupOf reports whether g is a managed security group of the Service.
+func IsGroupOf(cluster owner.Cluster, service owner.Service, g *neutron.SecurityGroup) bool {
+	return g.Name == owner.SecurityGroupName(service) || cluster.CreatedSecurityGroup(service, g.Description)
+}
+
 func (a *assigner) assignSecurityGroups() {
 	name := owner.SecurityGroupName(a.serviceRef)
 	for _, g := range a.groups.find(append(keysForServiceResources(a.serviceRef), key{byName, name})...) {
-		if g.Name == name || a.Cluster.CreatedSecurityGroup(a.serviceRef, g.Description) {
+		if IsGroupOf(a.Cluster, a.serviceRef, g) {
 			a.assigned.SecurityGroups = append(a.assigned.SecurityGroups, *g)
 		}
 	}

@@ -25,7 +25,7 @@ import (
 // updated_at, regardless of clock skew.
 //
 // A single new load balancer is read without this wait, because its Service has no address until then. That read is
-// provisional: it is used for the time Recent, and then repeated.
+// provisional: it is used until ExpireProvisionalReads, and then repeated.
 const timestampResolution = time.Second
 
 // minPageSize is the smallest page size to expect if Octavia paginates its lists.
@@ -146,9 +146,6 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 	if e.validWhilePending && !b.Provisioning.Pending() {
 		e.invalidateChildren()
 	}
-	if e.valid && e.children.provisional && time.Now().After(e.confirmAt) {
-		e.valid = false
-	}
 	before := *e
 	provisional := b.Provisioning == tree.Active && time.Now().Before(e.validFrom) && i.isOnlyNewBalancer(b.ID)
 	i.mu.Unlock()
@@ -177,9 +174,7 @@ func (i *Inventory) cacheChildren(populated *tree.Balancer, children *childResou
 		return
 	}
 	e.children = children
-	if children.provisional {
-		e.confirmAt = time.Now().Add(Recent)
-	} else {
+	if !children.provisional {
 		e.changedPools = nil
 		e.initialMembers = nil
 	}
@@ -190,6 +185,16 @@ func (i *Inventory) cacheChildren(populated *tree.Balancer, children *childResou
 		e.invalidateChildren() // A child resource can change its state without changing the load balancer's updated_at.
 	default:
 		e.valid = true
+	}
+}
+
+// ExpireProvisionalReads makes WithParts read those child resources again that it has read provisionally. Call it before
+// each check for drift.
+func (i *Inventory) ExpireProvisionalReads() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, e := range i.entries {
+		e.valid = e.valid && !e.children.provisional
 	}
 }
 

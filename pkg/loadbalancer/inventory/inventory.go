@@ -80,6 +80,8 @@ type cacheEntry struct {
 	// used is true if a caller has requested the load balancer, so every refresh of the list must include it.
 	// otherProject is true if the load balancer can be read by ID, but is missing from the project's list.
 	used, otherProject bool
+	// deleted is true if a poll has confirmed the deletion that this process requested. The next list drops the entry.
+	deleted bool
 	// updatedAt is the latest updated_at of the load balancer.
 	// validFrom is the earliest time at which its child resources can be read for caching; see timestampResolution.
 	updatedAt string
@@ -87,8 +89,6 @@ type cacheEntry struct {
 	// children are the child resources from the last read. valid is true if they are current as of updatedAt.
 	children *childResources
 	valid    bool
-	// confirmAt is when valid ends if the child resources are provisional.
-	confirmAt time.Time
 	// validWhilePending is true if the child resources were read while the load balancer was in a PENDING state. They
 	// can be used until that state ends, because the controller does not write to a PENDING load balancer.
 	validWhilePending bool
@@ -134,6 +134,9 @@ func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, referen
 	}
 	at := slices.IndexFunc(all, func(b *tree.Balancer) bool { return b.ID == referencedID })
 	if referencedID == "" || at >= 0 && (slices.Contains(all[at].Tags, tag) || i.isRefreshedByList(referencedID)) {
+		return all, nil
+	}
+	if at < 0 && i.isDeleted(referencedID) {
 		return all, nil
 	}
 	if err := i.rereadBalancer(ctx, referencedID); err != nil {
@@ -190,7 +193,7 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 	tag, untagged := i.clusterTag, i.untagged
 	used := map[string]bool{}
 	for id, e := range i.entries {
-		if e.used {
+		if e.used && !e.deleted {
 			used[id] = true
 		}
 	}
@@ -247,7 +250,9 @@ func (i *Inventory) recordBalancerList(all []tree.Balancer, listed map[string]bo
 	for id, e := range i.entries {
 		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Add(-timestampResolution).Before(began) {
 			delete(i.entries, id)
-			i.FloatingIPs.Invalidate() // Neutron detaches the floating IPs of a deleted VIP port.
+			if !e.deleted {
+				i.FloatingIPs.Invalidate() // Neutron detaches the floating IPs of a deleted VIP port.
+			}
 		}
 	}
 	if fullList {
@@ -268,6 +273,12 @@ func (i *Inventory) FirstSeen(id string) time.Time {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.entry(id).firstSeen
+}
+
+func (i *Inventory) isDeleted(id string) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.entries[id] != nil && i.entries[id].deleted
 }
 
 func (i *Inventory) inOtherProject(id string) bool {

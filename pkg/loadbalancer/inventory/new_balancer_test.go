@@ -46,7 +46,7 @@ func TestWithParts_NewBalancerIsReadAtOnceAndAgain(t *testing.T) {
 			t.Fatal("want the same updated_at, and the first read from the cache")
 		}
 		for range 3 {
-			time.Sleep(inventory.Recent)
+			w.ExpireProvisionalReads()
 			if got, reads := w.weight(b.ID), w.cloud.Count("*/listeners"); got != 3 || reads != 2 {
 				t.Errorf("got the weight %d after %d reads, want 3 after 2", got, reads)
 			}
@@ -73,6 +73,7 @@ func TestWithParts_ReadsOfNewBalancers(t *testing.T) {
 			for range 3 {
 				forAll(func(id string) { w.read(id) })
 				time.Sleep(time.Minute)
+				w.ExpireProvisionalReads()
 			}
 			if got, members := w.cloud.Count("*/listeners"), w.cloud.Count("*/members"); got != want || members > 0 {
 				t.Errorf("%d load balancers: got %d reads of listeners and %d of members, want %d and 0", balancers, got, members, want)

@@ -64,7 +64,9 @@ func (i *Inventory) AwaitSince(ctx context.Context, id string, kind Work, began 
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		i.balancers.Remove(id)
-		i.FloatingIPs.Invalidate() // Neutron detaches the floating IPs of a deleted VIP port.
+		i.mu.Lock()
+		i.entry(id).deleted = kind == Delete
+		i.mu.Unlock()
 		return tree.Deleted, nil
 	case polled.Provisioning == "": // No poll has succeeded, so the status is unknown.
 		i.balancers.Invalidate()
@@ -119,6 +121,17 @@ func (i *Inventory) readStatuses(ctx context.Context, ids []string, report func(
 			listed[b.ID] = b
 		}
 	}
+	// Neutron detaches the floating IPs of a deleted VIP port. They are invalidated before any waiter continues, so that
+	// all waiters of this poll share the next list.
+	var gone []string
+	defer func() {
+		if len(gone) > 0 {
+			i.FloatingIPs.Invalidate()
+		}
+		for _, id := range gone {
+			report(id, tree.Balancer{}, fmt.Errorf("load balancer %s: %w", id, cloud.ErrNotFound))
+		}
+	}()
 	for _, id := range ids {
 		b, found := listed[id]
 		if !found && (len(ids) == 1 || i.inOtherProject(id)) {
@@ -131,7 +144,7 @@ func (i *Inventory) readStatuses(ctx context.Context, ids []string, report func(
 			}
 		}
 		if !found || b.Provisioning == tree.Deleted {
-			report(id, tree.Balancer{}, fmt.Errorf("load balancer %s: %w", id, cloud.ErrNotFound))
+			gone = append(gone, id)
 			continue
 		}
 		report(id, b, nil)

@@ -83,3 +83,27 @@ func TestAwait_Ends(t *testing.T) {
 		}
 	})
 }
+
+// A load balancer that a poll misses is looked up again by its ID, unless this process has deleted it.
+func TestBalancers_AfterPollFindsNone(t *testing.T) {
+	for kind, want := range map[inventory.Work]int{inventory.Delete: 0, inventory.Change: 1} {
+		withFixture(t, func(t *testing.T, w *fixture) {
+			began, id := time.Now(), w.add().ID
+			w.read(id)
+			w.cloud.DeleteLoadBalancer(id)
+			must(w.Await(t.Context(), id, kind))
+			w.cloud.ResetCalls()
+			if all := must(w.Balancers(t.Context(), began, tag, id)); len(all) > 0 || w.cloud.Count("*") != want {
+				t.Errorf("after a %s: got %d load balancers with %d calls, want none with %d", kind, len(all), w.cloud.Count("*"), want)
+			}
+
+			must(w.FloatingIPs.Since(t.Context(), began))
+			time.Sleep(time.Minute)
+			w.find(id, "")
+			must(w.FloatingIPs.Since(t.Context(), began))
+			if got := w.cloud.Count("*/floatingips"); got != 1+want {
+				t.Errorf("after a %s: got %d lists of floating IPs, want %d", kind, got, 1+want)
+			}
+		})
+	}
+}

@@ -86,10 +86,8 @@ func (o *Observer) readAssignmentInput(ctx context.Context, kube KubeState) (in 
 		}
 		in.Unlisted = append(in.Unlisted, lists.Pointers(found)...)
 	}
-	if kube.CleaningUp || o.options.Config.ManageSecurityGroups {
-		if in.Groups, err = o.inventory.Groups.Since(ctx, kube.Since); err != nil {
-			return nil, fmt.Errorf("list security groups: %w", err)
-		}
+	if in.Groups, err = o.readGroups(ctx, kube); err != nil {
+		return nil, fmt.Errorf("list security groups: %w", err)
 	}
 	if assign.NeedsProof(in) {
 		facts, err := o.inventory.Facts(ctx, nil, spec.Needs{Subnets: true, Ports: true}, kube.Nodes, nil)
@@ -100,6 +98,25 @@ func (o *Observer) readAssignmentInput(ctx context.Context, kube KubeState) (in 
 		in.Subnets = facts.Subnets
 	}
 	return in, nil
+}
+
+// readGroups returns the project's security groups if the Service can have a managed one, and otherwise nil.
+//
+// Without manage-security-groups, a cleanup still deletes a group from the time when the setting was on. This process
+// creates none, so an old list suffices to show that the Service has none.
+func (o *Observer) readGroups(ctx context.Context, kube KubeState) ([]*neutron.SecurityGroup, error) {
+	if !o.options.Config.ManageSecurityGroups {
+		if !kube.CleaningUp {
+			return nil, nil
+		}
+		service := spec.ServiceOf(kube.Service)
+		isOwn := func(g *neutron.SecurityGroup) bool { return assign.IsGroupOf(kube.Cluster, service, g) }
+		groups, err := o.inventory.Groups.Since(ctx, time.Now().Add(-inventory.AnyAge))
+		if err != nil || !slices.ContainsFunc(groups, isOwn) {
+			return groups, err
+		}
+	}
+	return o.inventory.Groups.Since(ctx, kube.Since)
 }
 
 // RecomputeAssignment decides again which cloud resources the Service is allowed to use, just before step s runs. The
