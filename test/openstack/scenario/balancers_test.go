@@ -114,16 +114,22 @@ func beginBalancers(t *testing.T, on *tenant, pods ...netip.Prefix) *balancerSui
 	t.Cleanup(func() { s.sweep(t) }) // after the world's end
 	on.prepare(t, 2)
 	s.World, s.certificate = newWorld(t, on, pods...), on.certificate(t)
-	space, err := s.Client.CoreV1().Namespaces().Get(t.Context(), metav1.NamespaceSystem, metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.cluster = string(space.UID)
+	s.identify(t)
 	s.Lead(production.flags()...)
 	s.JoinAll(1, 2)
 	s.Settled(octaviaTime)
 	s.Untainted("node-1", "node-2")
 	return s
+}
+
+// identify reads the identity of the cluster.
+func (s *balancerSuite) identify(t *testing.T) {
+	t.Helper()
+	space, err := s.Client.CoreV1().Namespaces().Get(t.Context(), metav1.NamespaceSystem, metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.cluster = string(space.UID)
 }
 
 // spareReads are the reads that depend on time: the lists of resyncs, and parts that Octavia had not finished when they

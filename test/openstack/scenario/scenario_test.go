@@ -56,12 +56,17 @@ var folder = sync.OnceValues(func() (string, error) {
 	return dir, err
 })
 
+var controllerManager = flag.String("controller-manager", "", "the path of a controller manager to run instead of that of the source tree")
+
 // programs are built by the first test that needs them.
 var programs = sync.OnceValues(func() (sandbox.Options, error) {
 	ctx := context.Background()
 	binaries, err := kube.Build(ctx, kube.LogProgress(os.Stderr))
 	if err != nil {
 		return sandbox.Options{}, err
+	}
+	if *controllerManager != "" {
+		return sandbox.Options{Binaries: binaries, Controller: *controllerManager}, nil
 	}
 	dir, err := folder()
 	if err != nil {
