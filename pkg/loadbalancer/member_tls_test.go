@@ -156,6 +156,9 @@ func TestMemberTLS_ManualSettingSurvivesProxyProtocol(t *testing.T) {
 			t.Fatalf("got a pool with the protocol %s", got)
 		}
 		w.wantMemberTLS(80, memberTLS{enabled: true})
+		w.cloud.EditLoadBalancer(w.poolOfPort(80).ID, simulator.Attributes{"tls_enabled": false})
+		pass(5 * time.Minute)
+		w.wantMemberTLS(80, memberTLS{})
 	})
 }
 
@@ -294,4 +297,13 @@ func weakBundle(t *testing.T) []byte {
 		t.Fatal(err)
 	}
 	return bundle
+}
+
+func TestMemberTLS_OneFailedUpdateIsNotReverted(t *testing.T) {
+	life(t, 1, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.cloud.FailLoadBalancerChange(w.poolOfPort(80).ID)
+		w.change("web", annotate(enableTLS, "true"))
+		pass(2 * time.Minute)
+		w.wantMemberTLS(80, memberTLS{enabled: true})
+	})
 }

@@ -29,6 +29,9 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 	log := klog.FromContext(ctx)
 	log.V(2).Info("A step failed", "err", err)
 	state := r.state
+	if errors.Is(err, cloudapi.ErrTLSProhibited) && state.memory.RecordProhibitedTLS() {
+		return nextIteration() // the next plan omits the saved ciphers and TLS versions
+	}
 	if refs := plan.Refs(s); len(refs) > 0 && errors.Is(err, cloud.ErrInvalid) {
 		state.memory.Certificates().Forget()
 		if state.memory.Certificates().Blame(refs, err, retry.ScheduleOf(err)) {

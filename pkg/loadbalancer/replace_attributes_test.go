@@ -3,6 +3,7 @@ package loadbalancer_test
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -231,6 +232,68 @@ func TestReplace_ForgedReferenceIsRestricted(t *testing.T) {
 		w.wantCondition("web", "False Invalid", "restrict=certificates")
 		if got := w.balancer("web").Pools; len(got) != 1 {
 			t.Errorf("got the pools %+v, want no new one", got)
+		}
+	})
+}
+
+func TestReplace_OmitsUnusedReferences(t *testing.T) {
+	withTLSService(t, nil, func(w *fixture, _ *process) {
+		old, ca := w.balancer("web"), w.addSecret("retired")
+		w.cloud.EditLoadBalancer(old.Listeners[0].ID, simulator.Attributes{"client_ca_tls_container_ref": ca})
+		w.cloud.EditLoadBalancer(old.Pools[0].ID, simulator.Attributes{"ca_tls_container_ref": ca})
+		pass(3 * time.Minute)
+		w.cloud.DeleteSecret(ca)
+		w.failFailover(old.ID)
+		if pass(30 * time.Minute); w.poolOfPort(443).ID == old.Pools[0].ID {
+			t.Errorf("it was not replaced: %+v", w.get("web").Status.Conditions)
+		}
+	})
+}
+
+// A cloud's own default looks like a manual setting.
+func TestReplace_OmitsProhibitedCiphers(t *testing.T) {
+	const weak = "AES128-SHA"
+	for name, lose := range map[string]func(*fixture, string){
+		"deleted": func(w *fixture, id string) { w.cloud.DeleteLoadBalancer(id) },
+		"failed":  func(w *fixture, id string) { w.failFailover(id) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2)
+				w.through = func(next http.RoundTripper) http.RoundTripper {
+					return tripper(func(r *http.Request) (*http.Response, error) {
+						if r.Body != nil && strings.Contains(bodyOf(r), weak) {
+							return answer(r, http.StatusBadRequest, `{"faultstring": "The following ciphers have been prohibited by an administrator: `+weak+`"}`), nil
+						}
+						return next.RoundTrip(r)
+					})
+				}
+				w.issue("web", year)
+				w.service("web", annotate("tls-secrets", "web"), tcp(443))
+				defer w.start().end()
+				pass(5 * time.Minute)
+				old := w.balancer("web")
+				w.cloud.EditLoadBalancer(old.Listeners[0].ID, simulator.Attributes{"tls_ciphers": weak})
+				pass(3 * time.Minute)
+				lose(w, old.ID)
+				if pass(30 * time.Minute); w.poolOfPort(443).ID == old.Pools[0].ID {
+					t.Errorf("it was not replaced: %+v", w.get("web").Status.Conditions)
+				}
+			})
+		})
+	}
+}
+
+func TestReplace_RenumberedPortDropsRemovedAnnotation(t *testing.T) {
+	withTLSService(t, nil, func(w *fixture, _ *process) {
+		w.reannotate("port.443.tls-versions", "TLSv1.1")
+		w.change("web", func(s *v1.Service) {
+			s.Spec.Ports[0].Port = 8443
+			delete(s.Annotations, prefix+"port.443.tls-versions")
+		})
+		pass(10 * time.Minute)
+		if l := w.balancer("web").Listeners[0]; l.Port != 8443 || strings.Contains(fmt.Sprint(l.Attributes["tls_versions"]), "1.1") {
+			t.Errorf("got port %d with the versions %v, want port 8443 with the default", l.Port, l.Attributes["tls_versions"])
 		}
 	})
 }

@@ -149,6 +149,10 @@ func (c *Client) sendOctavia(ctx context.Context, r session.Request) error {
 		c.octaviaVersion.Invalidate()
 	}
 	if cloudErr != nil && cloudErr.Status == http.StatusBadRequest {
+		// Source: octavia/api/v2/controllers/listener.py; octavia/common/validate.py, check_tls_version_min.
+		if strings.Contains(cloudErr.Message, "ciphers have been prohibited") || strings.Contains(cloudErr.Message, "TLS versions are less than the minimum") {
+			cloudErr.Class = cloudapi.ErrTLSProhibited
+		}
 		cloudErr.Message += c.oldOctaviaAdvice(ctx, cloudErr.Message)
 	}
 	return err

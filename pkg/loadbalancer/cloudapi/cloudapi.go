@@ -19,6 +19,8 @@ import (
 var (
 	// ErrAddressTaken means that Octavia reports the requested address as in use.
 	ErrAddressTaken = fmt.Errorf("%w for its address", cloud.ErrInvalid)
+	// ErrTLSProhibited means that the cloud's administrator prohibits a requested cipher or TLS version.
+	ErrTLSProhibited = fmt.Errorf("%w for its TLS settings", cloud.ErrInvalid)
 	// ErrProvider means that Octavia's provider driver failed with an internal error.
 	ErrProvider = fmt.Errorf("%w by its provider", cloud.ErrUnavailable)
 )

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"k8s.io/utils/ptr"
-
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
@@ -60,9 +58,6 @@ func (pl *planner) ensureMembersAndMonitor(ref PoolRef, want, existing *tree.Poo
 func (pl *planner) updatePool(ref PoolRef, want, existing *tree.Pool) []step.Step {
 	d := differences{}
 	update := UpdatePool{Pool: ref, Settings: changedSettings(&d, &want.Settings, &existing.Settings)}
-	if ptr.Deref(update.Settings.TLSEnabled, false) { // turning TLS on resets the versions and ciphers that the update omits
-		update.Settings.TLSVersions, update.Settings.TLSCiphers = want.Settings.TLSVersions, want.Settings.TLSCiphers
-	}
 	// Add the Service's tag only if nothing else identifies the Service. A pool created by
 	// openstack-cloud-controller-manager has no tag and needs none, because its name identifies the Service.
 	tags := lists.Filter(want.Tags, func(tag string) bool { return tag != pl.desired.BalancerName })

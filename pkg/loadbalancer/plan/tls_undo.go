@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"k8s.io/utils/ptr"
-
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -17,7 +15,7 @@ func WritesTLS(s step.Step) bool {
 		tls := s.Settings.TLS()
 		return len(tls.Refs())+len(tls.TLSVersions)+len(tls.ALPNProtocols) > 0 || tls.TLSCiphers != nil || s.PoolHasCertificates
 	case UpdatePool:
-		return ptr.Deref(s.Settings.TLSEnabled, false) || s.Settings.HasCertificates()
+		return s.Settings.HasCertificates()
 	default:
 		return false
 	}

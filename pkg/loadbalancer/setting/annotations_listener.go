@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -158,14 +160,14 @@ var (
 			Meaning: "Reference to a Barbican secret with the CA certificates, in PEM format, that verify the members. Without it, any certificate is accepted. " +
 				"Applies to the ports with TLS to the members."},
 		Field: textField("CA of the members", func(s *tree.PoolSettings) **string { return &s.CATLSContainerRef }),
-		On:    TCPPools, Feature: tree.Since(8), Importance: Protective, Usual: []string{""},
+		On:    TCPPools, Feature: tree.Since(8), Importance: Protective, Usual: []string{""}, InEffect: poolHasTLS,
 	})
 	PoolCertificate = tlsGroup.declareRow(Row{
 		Annotation: Annotation{Name: "pool-tls-container-ref", Kind: Text, MaxLength: MaxTextLength, Certificate: true, PerPort: true, Upstream: true,
 			Meaning: "Reference to a Barbican secret with the client certificate and key, in PKCS #12 format, that the load balancer presents to the members. " +
 				"Applies to the ports with TLS to the members."},
 		Field: textField("client certificate", func(s *tree.PoolSettings) **string { return &s.TLSContainerRef }),
-		On:    TCPPools, Feature: tree.Since(8), Importance: Protective, LeftoverIsHarmless: true, Usual: []string{""},
+		On:    TCPPools, Feature: tree.Since(8), Importance: Protective, LeftoverIsHarmless: true, Usual: []string{""}, InEffect: poolHasTLS,
 	})
 	// TLSToMembers shares its field with PoolTLS. Its row comes later, so that its value applies to HTTP pools.
 	TLSToMembers = tlsGroup.declareRow(Row{
@@ -287,29 +289,38 @@ var (
 		Field: textField("client authentication", func(s *tree.ListenerSettings) **string { return &s.ClientAuthentication }),
 		On:    TLSListeners, Feature: tree.Since(8), Usual: []string{"NONE"}, Custom: true,
 	})
-	_ = declareManualRow("client-ca-tls-container-ref", certificateRow(TLSListeners,
+	_ = declareManualRow("client-ca-tls-container-ref", certificateRow(TLSListeners, authenticatesClients,
 		textField("CA of the clients", func(s *tree.ListenerSettings) **string { return &s.ClientCATLSContainerRef })))
-	_ = declareManualRow("client-crl-container-ref", certificateRow(TLSListeners,
+	_ = declareManualRow("client-crl-container-ref", certificateRow(TLSListeners, authenticatesClients,
 		textField("revocation list", func(s *tree.ListenerSettings) **string { return &s.ClientCRLContainerRef })))
-	_ = declareManualRow("pool-crl-container-ref", certificateRow(TCPPools,
+	_ = declareManualRow("pool-crl-container-ref", certificateRow(TCPPools, poolHasTLS,
 		textField("revocation list", func(s *tree.PoolSettings) **string { return &s.CRLContainerRef })))
-	_ = declareManualRow("pool-tls-versions", Row{
-		Field: setField("TLS versions", func(s *tree.PoolSettings) *[]string { return &s.TLSVersions }),
-		On:    TCPPools, Feature: tree.Since(18), Usual: usualTLSVersions, Custom: true,
-	})
-	_ = declareManualRow("pool-tls-ciphers", Row{
-		Field: textField("TLS ciphers", func(s *tree.PoolSettings) **string { return &s.TLSCiphers }),
-		On:    TCPPools, Feature: tree.Since(15), Usual: usualTLSCiphers, Custom: true,
-	})
-	_ = declareManualRow("pool-alpn-protocols", Row{
-		Field: listField("ALPN protocols", func(s *tree.PoolSettings) *[]string { return &s.ALPNProtocols }),
-		On:    TCPPools, Feature: tree.Since(24), Usual: usualALPN, Custom: true,
-	})
+	_ = declareManualRow("pool-tls-versions", poolTLSRow(18, usualTLSVersions,
+		setField("TLS versions", func(s *tree.PoolSettings) *[]string { return &s.TLSVersions })))
+	_ = declareManualRow("pool-tls-ciphers", poolTLSRow(15, usualTLSCiphers,
+		textField("TLS ciphers", func(s *tree.PoolSettings) **string { return &s.TLSCiphers })))
+	_ = declareManualRow("pool-alpn-protocols", poolTLSRow(24, usualALPN,
+		listField("ALPN protocols", func(s *tree.PoolSettings) *[]string { return &s.ALPNProtocols })))
 )
 
 // certificateRow returns the row for a reference to Barbican that has no annotation.
-func certificateRow(on Ports, field Field) Row {
-	return Row{Annotation: Annotation{Certificate: true}, Field: field, On: on, Feature: tree.Since(8), Usual: []string{""}, Custom: true}
+func certificateRow(on Ports, inEffect func(*tree.Listener) bool, field Field) Row {
+	return Row{
+		Annotation: Annotation{Certificate: true}, Field: field, On: on, Feature: tree.Since(8), Usual: []string{""}, InEffect: inEffect, Custom: true,
+	}
+}
+
+// poolTLSRow returns the row for a TLS setting of a pool that Octavia fills in by default, from API 2.minor on.
+func poolTLSRow(minor int, usual []string, field Field) Row {
+	return Row{
+		Annotation: Annotation{Default: OctaviasDefault}, Field: field, On: TCPPools, Feature: tree.Since(minor), Usual: usual, InEffect: poolHasTLS, Custom: true,
+	}
+}
+
+func poolHasTLS(l *tree.Listener) bool { return ptr.Deref(l.Pool.Settings.TLSEnabled, false) }
+
+func authenticatesClients(l *tree.Listener) bool {
+	return ptr.Deref(l.Settings.ClientAuthentication, "NONE") != "NONE"
 }
 
 // persistenceRow returns the row for one part of the session persistence, which Octavia updates as a whole. update reports

@@ -32,6 +32,9 @@ type Row struct {
 	// controller saves any other value, and restores it when it recreates the resource. It writes the first one when the
 	// annotation is removed.
 	Usual []string
+	// InEffect reports whether the field has an effect on a listener that On selects. It is optional. A value without effect
+	// is not saved.
+	InEffect func(*tree.Listener) bool
 
 	// ConfigKey is the key of cloud.conf that has the default, and FromConfig returns its value. Both are optional.
 	ConfigKey  string

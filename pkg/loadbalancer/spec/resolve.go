@@ -24,6 +24,9 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	intent = intent.withUpdatedManualSettings(f).withoutIPv6IfExposed(f)
 	var ofManual problem.Report
 	intent.manualSettings, ofManual = adoption.Validate(&intent.request.Config, intent.manualSettings, intent.request.Exemptions)
+	if f.TLSProhibited {
+		intent.manualSettings = adoption.WithoutCloudDefaults(intent.manualSettings)
+	}
 	in := intent.inputs(f)
 
 	// These parts look at all ports of the Service, and decide which of them can be opened.

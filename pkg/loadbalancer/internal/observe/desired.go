@@ -112,6 +112,7 @@ func (o *Observer) resolveDesiredState(ctx context.Context, memory *Memory, obse
 	facts.Certificates = set.Choose(ctx, in.Cluster, observed.Intent.Secrets(), b, listErr)
 	facts.Previous, facts.RefusedMembers, facts.Now = observed.previousBalancers(), memory.refusedMembers, time.Now()
 	facts.MemberQuotaReached, facts.RejoinDelays = memory.memberQuotaReached(), o.nodeFailures.rejoinDelays()
+	facts.TLSProhibited = memory.tlsProhibited()
 	observed.addLocalEndpoints(ctx, &facts)
 	facts.Search, observed.NodeSearchWait = o.decideNodeSearch(ctx, &memory.nodeSearch, observed, facts)
 

@@ -20,6 +20,8 @@ type Memory struct {
 	refusedMembers sets.Set[string]
 	// memberQuotaAt is when Octavia last refused members because of the project's quota, or zero.
 	memberQuotaAt time.Time
+	// prohibitedTLSAt is when Octavia last refused a cipher or a TLS version, or zero.
+	prohibitedTLSAt time.Time
 }
 
 // NewMemory returns an empty Memory for a Service whose backoffs are in retries.
@@ -53,3 +55,13 @@ func (m *Memory) EverReachedMemberQuota() bool { return !m.memberQuotaAt.IsZero(
 func (m *Memory) memberQuotaReached() bool {
 	return time.Since(m.memberQuotaAt) < 2*retry.Lacking.Limit // longer than any backoff of the members that it needs
 }
+
+// RecordProhibitedTLS makes the next observations omit the ciphers and TLS versions that were saved from Octavia. They may
+// be former defaults of the cloud. It returns false if they are already omitted.
+func (m *Memory) RecordProhibitedTLS() bool {
+	isNew := !m.tlsProhibited()
+	m.prohibitedTLSAt = time.Now()
+	return isNew
+}
+
+func (m *Memory) tlsProhibited() bool { return time.Since(m.prohibitedTLSAt) < 2*retry.Lacking.Limit }

@@ -150,7 +150,7 @@ func (r *Request) isSetByConfigOrSpec(p *port.Port, name string) bool {
 func Describe(manual stored.ManualSettings) string {
 	var all []string
 	for _, group := range manual.GroupByNameAndValue() {
-		if group.Ports[0] != "" && setting.ByName[group.Name].Default != setting.OctaviasDefault {
+		if group.Ports[0] != "" && setting.Lookup(group.Name).Default != setting.OctaviasDefault {
 			all = append(all, group.Name+"="+text.Short(group.Value)+" ("+strings.Join(lists.Abridged(group.Ports, 5), ", ")+")")
 		}
 	}

@@ -1,7 +1,9 @@
 package adoption
 
 import (
+	"maps"
 	"slices"
+	"strconv"
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/internal/stored"
@@ -24,10 +26,16 @@ func SaveOperatorValues(r *Request, own *existing.Resources, saved stored.Manual
 			}
 			actual = removed[tree.Key{Transport: p.Key.Transport, Port: int(p.Spec.NodePort)}]
 		}
+		if actual == nil {
+			continue
+		}
 		for _, row := range setting.Rows {
-			if actual != nil && row.IsLeftToOperator() {
+			if row.IsLeftToOperator() {
 				r.saveOperatorValue(p, row, actual, saved)
 			}
+		}
+		if actual.Pool != nil && actual.Pool.Protocol.IsProxy() { // its TLS is now saved as pool-enable-tls
+			delete(saved, stored.ManualSettingKey{Name: setting.TLSToMembers, Port: p.Key.String()})
 		}
 	}
 }
@@ -51,20 +59,34 @@ func (r *Request) saveOperatorValue(p *port.Port, row *setting.Row, actual *tree
 	key := stored.ManualSettingKey{Name: row.Name, Port: p.Key.String()}
 	value, known := row.Get(actual)
 	previous, isSaved := saved[key]
+	_, wasAnnotated := r.LastApplied.Annotation(stored.AnnotationKey{Port: strconv.Itoa(actual.Port), Name: row.Name}) // p may have a new number
 	switch {
-	case !known, isSaved && value == previous && row.On.IncludeListener(actual):
+	case !known:
 	case !row.On.IncludeListener(actual):
 		if !row.On.Include(p.ListenerProtocol, p.PoolProtocol) {
 			delete(saved, key)
 		}
+	case row.InEffect != nil && !row.InEffect(actual): // an unused reference may lead to a deleted secret
+		delete(saved, key)
+	case isSaved && value == previous:
 	case isSaved && row.Default == setting.OctaviasDefault:
 		saved[key] = value
 	case slices.Contains(row.Usual, value):
 		delete(saved, key)
 	case row.Name == setting.PoolTLS && actual.Pool.Protocol == tree.HTTP: // tls-to-members has a default for such a pool
-	case !r.specifies(p, row.Name) && !p.Annotations.WasApplied(row.Name) && !p.Annotations.IsInvalid(row.Name):
+	case r.specifies(p, row.Name), wasAnnotated, p.Annotations.WasApplied(row.Name), p.Annotations.IsInvalid(row.Name):
+	default:
 		saved[key] = value
 	}
+}
+
+// WithoutCloudDefaults returns a copy of saved without the settings whose value may have been a default of the cloud.
+func WithoutCloudDefaults(saved stored.ManualSettings) stored.ManualSettings {
+	saved = maps.Clone(saved)
+	maps.DeleteFunc(saved, func(key stored.ManualSettingKey, _ string) bool {
+		return setting.Lookup(key.Name).Default == setting.OctaviasDefault
+	})
+	return saved
 }
 
 // HasUnsavedOperatorValues reports whether the load-balancer-settings annotation lacks a current value of a row that is left

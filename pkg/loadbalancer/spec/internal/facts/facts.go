@@ -60,6 +60,8 @@ type Facts struct {
 	RefusedMembers sets.Set[string]
 	// MemberQuotaReached is true if Octavia has recently refused members of the Service because of the project's quota.
 	MemberQuotaReached bool
+	// TLSProhibited is true if Octavia has recently refused a cipher or a TLS version of the Service.
+	TLSProhibited bool
 	// RejoinDelays holds subset.Node.RejoinDelay by node name.
 	RejoinDelays map[string]time.Duration
 	// Now is the current time.
