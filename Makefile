@@ -274,16 +274,19 @@ INSTALL_SHORT := -short ./test/install/upgrade ./test/install/charts ./test/inst
 test-install: ## Charts, alerts, upgrades, releases (SHORT=1: as in CI)
 	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles $(if $(SHORT),$(INSTALL_SHORT),$(INSTALL_ALL))
 
-test-kubernetes: ## Older Kubernetes (needs micromamba; VERSIONS=1.30)
-	$(NO_CLOUD) hack/older-kubernetes $(VERSIONS)
+test-kubernetes: ## Other Kubernetes versions (micromamba; VERSIONS=1.38)
+	$(NO_CLOUD) hack/other-kubernetes $(VERSIONS)
 
 explore: ## Search for histories that break a promise (TIME=30m, SEED=)
 	$(NO_CLOUD) $(LAB) -timeout 0 -run '^TestExplore$$' ./test/explore -time $(or $(TIME),5m) -seed $(or $(SEED),0) $(EXPLORE_FLAGS)
 
 ##@ Tests on real nodes and disks (root)
 
-test-nodes: ## Kubelets, pods and packets; uses openstack.env if it is read
-	$(LAB) -p 1 -timeout 90m -skip 'Release_|Flannel|Cilium|OVN|L3Agent|Amphora|Verify_Snapshots' ./test/nodes ./test/internal/cmd/nodesctl
+# KUBERNETES selects another version. The assignment is a command of its own, so that a failed build stops the recipe.
+WITH_KUBERNETES = $(if $(KUBERNETES),KUBEBUILDER_ASSETS=$$(hack/get-kubernetes $(KUBERNETES)); export KUBEBUILDER_ASSETS;)
+
+test-nodes: ## Kubelets, pods, packets (CASES=pattern, KUBERNETES=1.38)
+	$(WITH_KUBERNETES) $(LAB) -p 1 -timeout 90m -run '$(CASES)' -skip 'Release_|Flannel|Cilium|OVN|L3Agent|Amphora|Verify_Snapshots' ./test/nodes ./test/internal/cmd/nodesctl
 
 test-node-config: ## The output of node-config with containerd 1.7 and 2.x
 	$(NO_CLOUD) $(LAB) ./test/nodeconfig

@@ -11,7 +11,8 @@ import (
 
 // hollowPrograms stand for all that the Makefile and .ci/run would build, install or start.
 var hollowPrograms = []string{
-	"path/go", "path/gofmt", "path/gcc", "path/losetup", "path/tac", "hack/packages", "hack/older-kubernetes", "hack/older-openstack",
+	"path/go", "path/gofmt", "path/gcc", "path/losetup", "path/tac", "hack/packages", "hack/other-kubernetes", "hack/older-openstack",
+	"hack/get-kubernetes",
 	"hack/tools/go.mod", "hack/tools/go.sum", // older than the linter
 	"bin/golangci-lint", "bin/underlay", "bin/testbed", "bin/start-demo", "bin/demo/controlplane", "path/ln",
 }
@@ -64,7 +65,7 @@ func TestFull_RunsEachPartOnce(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, part := range []string{
-		"-short -p 4 -count=1 ./test/e2e", "-timeout 150m ./test/guests", "^TestCilium_", "ran older-kubernetes",
+		"-short -p 4 -count=1 ./test/e2e", "-timeout 150m ./test/guests", "^TestCilium_", "ran other-kubernetes",
 		"testbed -with ovn,octavia,barbican,amphora run hack/parts test-amphora | test-services test-ingress",
 	} {
 		if got := strings.Count(out, part); got != 1 {
@@ -77,6 +78,14 @@ func TestFull_FailsWithPart(t *testing.T) {
 	out, err := runHollow(t, "FAIL=./test/guests make test-full")
 	if err == nil || !strings.Contains(out, "test-guests: FAILED") {
 		t.Errorf("got %v, want the failure of test-guests:\n%s", err, out)
+	}
+}
+
+// TestNodes_StopsWithoutKubernetes: otherwise the tests would pass on the default version.
+func TestNodes_StopsWithoutKubernetes(t *testing.T) {
+	out, err := runHollow(t, "FAIL=1.38 make test-nodes KUBERNETES=1.38")
+	if err == nil || !strings.Contains(out, "ran get-kubernetes 1.38") || strings.Contains(out, "ran go test") {
+		t.Errorf("got %v, want a failure before the tests:\n%s", err, out)
 	}
 }
 
