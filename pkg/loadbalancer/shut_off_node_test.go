@@ -34,7 +34,7 @@ func TestShutOffNode_Drained(t *testing.T) {
 				life(t, 3, []string{"lb-provider=" + provider}, set, func(t *testing.T, w *fixture, _ *process) {
 					for _, step := range steps {
 						step.change(w)
-						pass(15 * time.Second)
+						pass(25 * time.Second) // The amphora's next heartbeat is noticed within 20 seconds.
 						got := slices.DeleteFunc([]int{0, 1, 2}, func(node int) bool { return w.poolsThatUse(node) == 0 })
 						if !slices.Equal(got, step.want) {
 							t.Errorf("%s: nodes %v get new connections, want %v", step.name, got, step.want)
