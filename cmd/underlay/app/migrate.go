@@ -25,7 +25,7 @@ func (o *migrateOptions) command() *cobra.Command {
 		Long: `Finds the upstream cloud controller manager and Cinder CSI driver, and reports
 whether a migration would break any node, route, Service or volume. It then
 validates cloud.conf and lists the changes to Kubernetes, OpenStack and RBAC.
-Settings and sidecars that Underlay does not know are listed under "Not checked".
+Unknown settings and sidecars are listed under "Not checked".
 Without --apply or --back, it changes nothing.
 
 With --apply, it grants missing permissions in separate roles and updates the
