@@ -40,6 +40,8 @@ var (
 var corrected = []string{
 	// That key of cloud.conf is false by default.
 	"loadbalancer.openstack.org/keep-floatingip: Default was `false` and is `keep-floatingip`",
+	// The driver still accepts it. It had no effect, and is now listed with the flags that cause a warning.
+	"--min-resync-period is gone",
 }
 
 // TestReference_ReleasedNamesKept checks each flag, key, annotation, parameter, event and metric of the latest release,
