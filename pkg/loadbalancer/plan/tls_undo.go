@@ -59,7 +59,8 @@ func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed boo
 }
 
 func undoPoolUpdate(ref PoolRef, old, now *tree.Pool) (undo step.Step, failed bool) {
-	if old == nil || now == nil || now.ID != ref.ID || now.Provisioning != tree.Failed {
+	updateFailed := now != nil && now.ID == ref.ID && now.Provisioning == tree.Failed
+	if old == nil || !updateFailed {
 		return nil, false
 	}
 	d := differences{}

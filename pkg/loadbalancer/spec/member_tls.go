@@ -31,6 +31,7 @@ func (in *inputs) findTLSConflicts() map[tree.Key]*clients.TLSConflict {
 		certificateKey := memberCertificateKey(p)
 		_, _, isPerPort := setting.SplitPortKey(certificateKey)
 		isTurnedOff := p.Annotations.Specifies(setting.PoolTLS) || p.Annotations.Text(setting.TLSToMembers, "").Value == "false"
+		isMeantForOtherPorts := !isPerPort && anyEncrypts
 		switch {
 		case p.RequestedBy[setting.PoolTLS] != "" && !in.caps.Has(setting.RowByName[setting.PoolTLS].Feature):
 			conflicts[p.Key] = &clients.TLSConflict{
@@ -43,7 +44,7 @@ func (in *inputs) findTLSConflicts() map[tree.Key]*clients.TLSConflict {
 				Setting: setting.TLSToMembers, Key: p.RequestedBy[setting.TLSToMembers], Cause: "cannot be used together with " + p.RequestedBy[setting.ProxyProtocol],
 				Advice: "use " + setting.PoolTLS + " instead if the pods expect TLS after the PROXY header, or turn one of them off",
 			}
-		case certificateKey != "" && !isTurnedOff && (isPerPort || !anyEncrypts):
+		case certificateKey != "" && !isTurnedOff && !isMeantForOtherPorts:
 			conflicts[p.Key] = &clients.TLSConflict{
 				Key: certificateKey, Cause: "has no effect without " + setting.PoolTLS,
 				Advice: "set " + setting.Prefix + setting.PoolTLS + " to true or false, or remove the annotation",

@@ -101,7 +101,9 @@ func CheckMonitor(caps tree.Capabilities, p *port.Effective, pool *tree.Pool) (r
 // verifiesNothing reports whether the pool's health monitor keeps its CA from taking effect. See Port.RequestedCheck.
 func verifiesNothing(caps tree.Capabilities, pool *tree.Pool) bool {
 	hasRevocationList := ptr.Deref(pool.Settings.CRLContainerRef, "") != ""
-	return pool.Settings.HasCA() && !hasRevocationList && !caps.ThirdParty() && pool.Monitor != nil && pool.Monitor.Type == "HTTPS"
+	hasHTTPSMonitor := pool.Monitor != nil && pool.Monitor.Type == "HTTPS"
+	isCAIgnored := hasHTTPSMonitor && !hasRevocationList && !caps.ThirdParty()
+	return pool.Settings.HasCA() && isCAIgnored
 }
 
 // checkL7Policies rejects a change of protocol that would delete the L7 policies of the Service's listener. They may be
