@@ -142,6 +142,64 @@ func TestMemberTLS_AdoptedPoolKeepsVerifying(t *testing.T) {
 	}
 }
 
+// Upstream v1.37.1 and Underlay 0.9.0 ignore pool-enable-tls, so the pods of a Service that serves expect plain text.
+func TestMemberTLS_IgnoredAnnotationCutsOffNothing(t *testing.T) {
+	for previous, prepare := range map[string]func(*fixture){
+		"upstream": func(w *fixture) { w.upstreamBalancer(true) },
+		"0.9.0": func(w *fixture) {
+			w.service("web", nil, tcp(80))
+			p := w.start()
+			pass(5 * time.Minute)
+			p.end()
+			w.change("web", annotate("load-balancer-settings", `{"admitted-ports":"TCP/80"}`))
+		},
+	} {
+		t.Run(previous, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2)
+				ca := w.addSecret("ca")
+				prepare(w)
+				w.change("web", annotate(enableTLS, "true", memberCA, ca))
+				p := w.start()
+				pass(10 * time.Minute)
+				w.wantMemberTLS(80, memberTLS{})
+				p.wantEventWith("ignored by the previous controller")
+				p.end()
+
+				w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+				defer w.start().end()
+				pass(15 * time.Minute)
+				w.wantMemberTLS(80, memberTLS{})
+				w.reannotate(enableTLS, "")
+				w.reannotate(enableTLS, "true")
+				w.wantMemberTLS(80, memberTLS{true, ca, ""})
+			})
+		})
+	}
+}
+
+func TestMemberTLS_AnnotationAddedAfterUpgradeTakesEffect(t *testing.T) {
+	for name, settings := range map[string]string{"adopted": "", "created by 0.9.0": "{}"} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2)
+				if settings == "" {
+					w.upstreamBalancer(true)
+				} else {
+					w.service("web", nil, tcp(80))
+				}
+				defer w.start().end()
+				pass(5 * time.Minute)
+				if settings != "" {
+					w.reannotate("load-balancer-settings", settings)
+				}
+				w.reannotate(enableTLS, "true")
+				w.wantMemberTLS(80, memberTLS{enabled: true})
+			})
+		})
+	}
+}
+
 func TestMemberTLS_ManualSettingSurvivesProxyProtocol(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)

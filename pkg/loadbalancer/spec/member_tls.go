@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/setting"
 	"underlay/pkg/loadbalancer/spec/internal/clients"
 	"underlay/pkg/loadbalancer/spec/internal/port"
@@ -32,6 +33,7 @@ func (in *inputs) findTLSConflicts() map[tree.Key]*clients.TLSConflict {
 		_, _, isPerPort := setting.SplitPortKey(certificateKey)
 		isTurnedOff := p.Annotations.Specifies(setting.PoolTLS) || p.Annotations.Text(setting.TLSToMembers, "").Value == "false"
 		isMeantForOtherPorts := !isPerPort && anyEncrypts
+		_, staysPlain := in.intent.manualSettings.ValueForPort(p.Key, stored.PlainText)
 		switch {
 		case p.RequestedBy[setting.PoolTLS] != "" && !in.caps.Has(setting.RowByName[setting.PoolTLS].Feature):
 			conflicts[p.Key] = &clients.TLSConflict{
@@ -39,6 +41,11 @@ func (in *inputs) findTLSConflicts() map[tree.Key]*clients.TLSConflict {
 				Cause: "needs " + setting.Requirement(setting.PoolTLS) + ", but this is " + problem.DescribeOctavia(in.caps),
 			}
 		case encrypts[i]:
+		case staysPlain && p.RequestedBy[setting.PoolTLS] != "":
+			conflicts[p.Key] = &clients.TLSConflict{
+				Key: p.RequestedBy[setting.PoolTLS], Cause: "was ignored by the previous controller, and the pods may not expect TLS",
+				Advice: "remove it and, if the pods expect TLS, add it again a minute later",
+			}
 		case p.RequestedBy[setting.TLSToMembers] != "" && p.ListenerProtocol.ParsesHTTP() && p.PoolProtocol.IsProxy():
 			conflicts[p.Key] = &clients.TLSConflict{
 				Setting: setting.TLSToMembers, Key: p.RequestedBy[setting.TLSToMembers], Cause: "cannot be used together with " + p.RequestedBy[setting.ProxyProtocol],

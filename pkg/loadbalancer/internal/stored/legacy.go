@@ -41,6 +41,12 @@ func (s Settings) RulesOutGlobalIPv6() bool {
 // LimitedBy. A missing entry does not prove that, because later releases omit it if the listeners allow all clients.
 func (s Settings) MayPredateLimitedBy() bool { return !s.LimitedBy.HasValue() }
 
+// MayHaveIgnoredPoolTLS reports whether Underlay 0.9.0 wrote the settings while a protection was missing. That release
+// took pool-enable-tls for an unknown annotation that may request one.
+func (s Settings) MayHaveIgnoredPoolTLS() bool {
+	return !s.Format.HasValue() && s.AdmittedPorts.HasValue()
+}
+
 // ControllerWroteAllowedCIDRs reports whether this controller, rather than a user, wrote the allowed CIDRs of a load
 // balancer that it took over. listenersCanRestrict is true if allowed CIDRs work for all of the load balancer's IP
 // families.

@@ -33,6 +33,8 @@ const (
 	HealthMonitorPort = "health-monitor-port"
 	// KeepMemberSettings means that members keep the weight, backup flag and monitor address that were set in Octavia.
 	KeepMemberSettings = "members"
+	// PlainText means that a pool served without TLS although its Service has pool-enable-tls.
+	PlainText = "plain-text"
 	// NoHealthMonitor means that the load balancer had no health monitor, despite externalTrafficPolicy=Local.
 	NoHealthMonitor = "no-health-monitor"
 	// WithoutFloatingIP means that the load balancer had no floating IP at the takeover, although its Service is

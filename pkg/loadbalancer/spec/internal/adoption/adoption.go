@@ -64,7 +64,11 @@ func (r *Request) dropObsolete(all stored.ManualSettings) {
 		if key.Port == "" {
 			return !r.upstreamBehaviorStillApplies(key.Name)
 		}
-		return ports[key.Port] == nil || r.specifies(ports[key.Port], key.Name)
+		p := ports[key.Port]
+		if p != nil && key.Name == stored.PlainText {
+			return p.RequestedBy[setting.PoolTLS] == "" && !p.Annotations.IsInvalid(setting.PoolTLS)
+		}
+		return p == nil || r.specifies(p, key.Name)
 	})
 }
 

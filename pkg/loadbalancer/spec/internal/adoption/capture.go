@@ -58,6 +58,7 @@ func Capture(r *Request, b *Balancer) stored.ManualSettings {
 	c.saveUpstreamBehavior()
 	r.dropObsolete(c.saved)
 	updateRanges(r, b, c.saved, map[string]string{})
+	r.savePlainText(b.Listeners.Existing, c.saved, true)
 	SaveOperatorValues(r, b.Listeners.Existing, c.saved)
 	return c.saved
 }

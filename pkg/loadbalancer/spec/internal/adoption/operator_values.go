@@ -17,6 +17,7 @@ import (
 // setting.Row.Usual). A listener or pool that is recreated gets the saved values. A renumbered port gets those of the
 // listener that it replaces.
 func SaveOperatorValues(r *Request, own *existing.Resources, saved stored.ManualSettings) {
+	r.savePlainText(own, saved, r.LastApplied.MayHaveIgnoredPoolTLS())
 	var removed map[tree.Key]*tree.Listener
 	for _, p := range lists.Pointers(r.Ports) {
 		actual := own.ByKey[p.Key]

@@ -92,6 +92,9 @@ func (m *Merger) mergeValues(p *port.Port) {
 // mergeMemberTLS combines the two settings that turn on TLS to the members, so that either is enough. A pool without TLS
 // does not get the certificates that the Service requests.
 func (m *Merger) mergeMemberTLS(p *port.Port) {
+	if _, staysPlain := m.in.Manual.ValueForPort(p.Key, stored.PlainText); staysPlain {
+		p.Values[setting.PoolTLS] = "false"
+	}
 	// A pool that is recreated with the PROXY protocol keeps the TLS that an operator turned on.
 	if manual, _ := m.in.Manual.ValueForPort(p.Key, setting.TLSToMembers); manual == "true" && p.ListenerProtocol.ParsesHTTP() {
 		p.Values[setting.PoolTLS] = manual
