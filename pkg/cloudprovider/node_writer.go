@@ -23,11 +23,17 @@ func (w nodeWriter) SetTaints(ctx context.Context, node *v1.Node, taints []v1.Ta
 	})
 }
 
-// SetLabels sets labels of a Node and keeps the others. It fails if the Node was recreated. One
-// call.
+// SetLabels sets labels of a Node, removes those with an empty value, and keeps the others. It fails
+// if the Node was recreated. One call.
 func (w nodeWriter) SetLabels(ctx context.Context, node *v1.Node, labels map[string]string) error {
+	changes := map[string]any{}
+	for key, value := range labels {
+		if changes[key] = value; value == "" {
+			changes[key] = nil
+		}
+	}
 	return w.patch(ctx, node.Name, map[string]any{
-		"metadata": map[string]any{"uid": node.UID, "labels": labels},
+		"metadata": map[string]any{"uid": node.UID, "labels": changes},
 	})
 }
 

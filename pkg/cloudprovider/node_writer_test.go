@@ -34,12 +34,12 @@ func TestSetTaints(t *testing.T) {
 	}
 }
 
-// Other labels stay, also those that were set meanwhile. A Node that was created again gets none.
+// An empty value removes a label. Other labels stay, also those that were set meanwhile. A Node that was created again gets none.
 func TestSetLabels(t *testing.T) {
 	nodes := kubetest.NewAPI(kubetest.NewNode("n1")).CoreV1().Nodes()
 	read := kubetest.Get(t, nodes, "n1")
-	kubetest.Update(t, nodes, "n1", func(n *v1.Node) { n.Labels = map[string]string{"a": "1"} })
-	if err := (nodeWriter{nodes}).SetLabels(t.Context(), read, map[string]string{"b": "2"}); err != nil {
+	kubetest.Update(t, nodes, "n1", func(n *v1.Node) { n.Labels = map[string]string{"a": "1", "old": "0"} })
+	if err := (nodeWriter{nodes}).SetLabels(t.Context(), read, map[string]string{"b": "2", "old": ""}); err != nil {
 		t.Fatal(err)
 	}
 	kubetest.Recreate(t, nodes, "n1", func(n *v1.Node) { n.UID = "" })

@@ -185,7 +185,6 @@ func (i *Instances) forgetDeletedNodes() {
 	defer i.mu.Unlock()
 	maps.DeleteFunc(i.matchedServers, func(key, _ string) bool { return !existing[key] })
 	maps.DeleteFunc(i.zones, func(key, _ string) bool { return !existing[key] })
-	maps.DeleteFunc(i.formerVolumeZones, func(key, _ string) bool { return !existing[key] })
 	maps.DeleteFunc(i.notFound, func(key string, _ notFoundStreak) bool { return !existing[key] })
 	maps.DeleteFunc(i.unmanaged, func(key string, _ bool) bool { return !existing[key] })
 	maps.DeleteFunc(i.subports, func(key string, _ []nic) bool { return !existing[key] })

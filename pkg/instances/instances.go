@@ -44,7 +44,7 @@ type Writer interface {
 	// SetTaints replaces all taints of the Node. It fails with a Conflict when
 	// the Node has changed since it was read.
 	SetTaints(ctx context.Context, node *v1.Node, taints []v1.Taint) error
-	// SetLabels sets the given labels on the Node, and leaves its other labels unchanged.
+	// SetLabels sets the given labels on the Node, and leaves its other labels unchanged. An empty value removes a label.
 	SetLabels(ctx context.Context, node *v1.Node, labels map[string]string) error
 }
 
@@ -68,8 +68,6 @@ type Instances struct {
 	matchedServers map[string]string
 	// zones has the zone of each Node's server at the time when the Node's labels were last up to date.
 	zones map[string]string
-	// formerVolumeZones has the value of a Node's volume zone label, if its server was seen to leave that zone.
-	formerVolumeZones map[string]string
 	// notFound has the times of the current run of consecutive 404 responses for each Node's server.
 	notFound map[string]notFoundStreak
 	// unmanaged has the Nodes that were already logged as not managed by this process.
@@ -97,19 +95,18 @@ var _ cloudprovider.InstancesV2 = (*Instances)(nil)
 func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.Recorder, opts Options) *Instances {
 	registerMetrics()
 	i := &Instances{
-		Options:           opts,
-		cloud:             cloud,
-		nodes:             nodes,
-		writer:            writer,
-		addressSelector:   newAddressSelector(opts.Networking),
-		events:            telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // repeats an event before it expires
-		matchedServers:    map[string]string{},
-		zones:             map[string]string{},
-		formerVolumeZones: map[string]string{},
-		notFound:          map[string]notFoundStreak{},
-		unmanaged:         map[string]bool{},
-		subports:          map[string][]nic{},
-		lookups:           map[string]serverLookup{},
+		Options:         opts,
+		cloud:           cloud,
+		nodes:           nodes,
+		writer:          writer,
+		addressSelector: newAddressSelector(opts.Networking),
+		events:          telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // repeats an event before it expires
+		matchedServers:  map[string]string{},
+		zones:           map[string]string{},
+		notFound:        map[string]notFoundStreak{},
+		unmanaged:       map[string]bool{},
+		subports:        map[string][]nic{},
+		lookups:         map[string]serverLookup{},
 	}
 	i.servers = sharedread.New(i.readServers)
 	i.ports = sharedread.New(i.readPorts)

@@ -137,7 +137,7 @@ func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Serve
 		return
 	}
 	outdated := i.outdatedLabels(ctx, node, server)
-	i.warnIfVolumeZoneOutdated(ctx, node, server, outdated)
+	i.checkVolumeZone(ctx, node, server, outdated)
 	if len(outdated) > 0 {
 		// serverZoneLabel is written once, when a zone label first counts as the operator's. That may be a wrong guess.
 		zoneKept := outdated[serverZoneLabel] != "" && outdated[v1.LabelTopologyZone] == "" && labelIsOutdated(node, v1.LabelTopologyZone, server.Zone)

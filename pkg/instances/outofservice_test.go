@@ -53,7 +53,9 @@ func (d *disks) SetLabels(_ context.Context, node *v1.Node, labels map[string]st
 	d.writes++
 	if d.refuse == nil {
 		for key, value := range labels {
-			metav1.SetMetaDataLabel(&node.ObjectMeta, key, value)
+			if metav1.SetMetaDataLabel(&node.ObjectMeta, key, value); value == "" {
+				delete(node.Labels, key)
+			}
 		}
 	}
 	return d.refuse

@@ -17,19 +17,39 @@ func VolumeZoneDiffers(node *v1.Node, server *Server) bool {
 	return label != "" && zoneKnown && label != cloud.VolumeZoneValue(server.Zone)
 }
 
-// warnIfVolumeZoneOutdated records an event while the Node's volume zone label names a zone that its server was seen to
-// leave. A label with any other value may be an operator's. updates are the labels that are about to be written.
-func (i *Instances) warnIfVolumeZoneOutdated(ctx context.Context, node *v1.Node, server *Server, updates map[string]string) {
-	if !VolumeZoneDiffers(node, server) {
+// formerZoneLabel has the value of the Node's volume zone label, if the server was seen to leave that zone. It is written
+// together with the new zone labels, after which nothing else tells an outdated label from one that an operator has set.
+const formerZoneLabel = "topology.openstack.org/former-zone"
+
+// outdatedVolumeZone returns the value of the Node's volume zone label if its server is known to have left that zone, and
+// otherwise "". A label with any other value may be an operator's. updates are the labels that are about to be written.
+func (i *Instances) outdatedVolumeZone(node *v1.Node, server *Server, updates map[string]string) string {
+	label := node.Labels[cloud.VolumeZoneKey]
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	former := []string{cloud.VolumeZoneValue(i.zones[nodeKey(node)]), zoneInLabels(node, updates)}
+	// The record stays while the server's zone is unknown.
+	isRecorded := label == node.Labels[formerZoneLabel] && label != cloud.VolumeZoneValue(server.Zone)
+	if isRecorded || VolumeZoneDiffers(node, server) && slices.Contains(former, label) {
+		return label
+	}
+	return ""
+}
+
+// checkVolumeZone records an event while the Node's volume zone label names a zone that its server has left. It adds a
+// change of formerZoneLabel to updates, which are the labels that are about to be written.
+func (i *Instances) checkVolumeZone(ctx context.Context, node *v1.Node, server *Server, updates map[string]string) {
+	outdated := i.outdatedVolumeZone(node, server, updates)
+	if outdated != node.Labels[formerZoneLabel] {
+		updates[formerZoneLabel] = outdated
+	}
+	if outdated == "" || !VolumeZoneDiffers(node, server) {
 		i.events.Reset(node, eventVolumeZoneOutdated.Reason)
 		return
 	}
-	label := node.Labels[cloud.VolumeZoneKey]
-	if i.rememberIfFormerZone(node, label, zoneInLabels(node, updates)) {
-		i.recordEvent(ctx, node, eventVolumeZoneOutdated,
-			"The server has moved to zone %s, but the label %s is still %s, so the node attracts pods with volumes of that zone. See %s.",
-			server.Zone, cloud.VolumeZoneKey, label, ManualZoneLabels)
-	}
+	i.recordEvent(ctx, node, eventVolumeZoneOutdated,
+		"The server has moved to zone %s, but the label %s is still %s, so the node attracts pods with volumes of that zone. See %s.",
+		server.Zone, cloud.VolumeZoneKey, outdated, ManualZoneLabels)
 }
 
 // zoneInLabels returns the zone of the server that the Node's labels have recorded, or "" if the zone label may be an
@@ -39,17 +59,4 @@ func zoneInLabels(node *v1.Node, updates map[string]string) string {
 		return zone
 	}
 	return node.Labels[v1.LabelTopologyZone]
-}
-
-// rememberIfFormerZone reports whether the Node's server is known to have been in the zone that label names. It remembers
-// that, because the next update of the Node's labels removes the evidence.
-func (i *Instances) rememberIfFormerZone(node *v1.Node, label, recordedZone string) bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	key := nodeKey(node)
-	if !slices.Contains([]string{i.formerVolumeZones[key], cloud.VolumeZoneValue(i.zones[key]), recordedZone}, label) {
-		return false
-	}
-	i.formerVolumeZones[key] = label
-	return true
 }

@@ -52,3 +52,45 @@ func TestVolumeZone_ReportedOnlyAfterMove(t *testing.T) {
 		})
 	}
 }
+
+func TestVolumeZone_ReportedAfterRestart(t *testing.T) {
+	for _, zoneLabel := range []string{"nova", "rack-a"} {
+		t.Run(zoneLabel, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				z := newDisks(t).addZonedNode("n1")
+				z.setZone(zoneLabel)
+				z.node.Labels[cloud.VolumeZoneKey] = "nova"
+				z.refreshFor(10 * time.Minute)
+				z.move("east", "second")
+				z.refreshFor(10 * time.Minute)
+				z.again()
+				before, writes := z.count("NodeVolumeZoneOutdated"), z.writes
+				if z.refreshFor(10 * time.Minute); z.count("NodeVolumeZoneOutdated") == before || z.writes != writes {
+					t.Errorf("got the events %q and %d writes, want another report and no write", z.events, z.writes-writes)
+				}
+				z.node.Labels[cloud.VolumeZoneKey] = "east"
+				if z.refreshFor(10 * time.Minute); z.node.Labels["topology.openstack.org/former-zone"] != "" {
+					t.Errorf("got the labels %v, want no former zone after the correction", z.node.Labels)
+				}
+			})
+		})
+	}
+}
+
+// The zone of a shelved server is unknown, which does not mean that the label was corrected.
+func TestVolumeZone_ReportedAfterShelving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		z := newDisks(t).addZonedNode("n1")
+		z.node.Labels[cloud.VolumeZoneKey] = "nova"
+		z.refreshFor(10 * time.Minute)
+		z.move("east", "second")
+		z.refreshFor(10 * time.Minute)
+		z.move("east", "")
+		z.refreshFor(10 * time.Minute)
+		z.move("east", "third")
+		before := z.count("NodeVolumeZoneOutdated")
+		if z.refreshFor(time.Hour); z.count("NodeVolumeZoneOutdated") == before {
+			t.Errorf("got the events %q, want another report", z.events)
+		}
+	})
+}
