@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/lists"
@@ -38,7 +39,7 @@ func TestUnroutedPods_OneWarningForEachEpisode(t *testing.T) {
 			if warnings != want {
 				t.Errorf("%s: got %d warnings so far, want %d", what, warnings, want)
 			}
-			if got := w.get("web").Status.Conditions; len(got) != 1 || got[0].Status != metav1.ConditionTrue {
+			if got := w.get("web").Status.Conditions; !meta.IsStatusConditionTrue(got, "LoadBalancerReady") {
 				t.Errorf("%s: got the conditions %v, want a ready Service", what, got)
 			}
 		}

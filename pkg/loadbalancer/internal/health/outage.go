@@ -20,7 +20,7 @@ const (
 	Missing Outage = "Missing"
 	// Failed means that the load balancer is broken and shows no traffic.
 	Failed Outage = "Failed"
-	// NoPods replaces all other reasons for a Service that selects no pod.
+	// NoPods replaces all other reasons for a Service that selects no pod, or only pods that are shutting down.
 	NoPods Outage = "NoPods"
 )
 
@@ -29,7 +29,7 @@ var OutageMetric = telemetry.Metric{
 	Name: "underlay_service_not_serving", Type: "gauge", Labels: []string{"namespace", "service", "reason"},
 	Meaning: "1 if the Service's load balancer forwards no traffic for a port, and otherwise 0, by reason: Disabled, Offline, NoHealthyMember, " +
 		"Missing (it was deleted), Failed (it is broken and shows no traffic) " +
-		"or NoPods (the Service selects no pod, as when its application is scaled to zero). The last three have a series only for a Service that has had them.",
+		"or NoPods (the Service selects no pod or only pods that are shutting down, as when its application is scaled to zero). The last three have a series only for a Service that has had them.",
 	Advice: "For more than a few minutes: run `underlay explain service/NAME`.",
 }
 
@@ -60,10 +60,11 @@ func SetOutage(service owner.Service, last, current Outage) {
 // NeverServedMetric declares NeverServedGauge.
 var NeverServedMetric = telemetry.Metric{
 	Name: "underlay_service_never_served", Type: "gauge", Labels: []string{"namespace", "service"},
-	Meaning: "1 for each new Service until its load balancer has been healthy for about two minutes. After a restart, a Service that has an address is not new.",
+	Meaning: "1 while no port of the Service has served, or while only ports that have not served lack a healthy member. " +
+		"A port has served once it has been healthy for about two minutes since the Service last had no pods.",
 }
 
-// NeverServedGauge lets the alerts tell a new Service from one that is down.
+// NeverServedGauge lets the alerts tell a port that has not served yet from one that has stopped.
 var NeverServedGauge = NeverServedMetric.GaugeVec()
 
 // SetNeverServed adds the Service to NeverServedGauge, or removes it.

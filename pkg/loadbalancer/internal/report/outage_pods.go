@@ -94,22 +94,71 @@ func receivesTraffic(e discovery.Endpoint) bool {
 	return ptr.Deref(e.Conditions.Ready, true) || ptr.Deref(e.Conditions.Serving, false)
 }
 
-// hasNoPods reports whether the Service is known to have no endpoints, not even unready ones, and no Pending pod. A pod
-// is in no EndpointSlice until it has an IP address.
-func (r *Reporter) hasNoPods(ctx context.Context, service *v1.Service) bool {
+// podPresence says whether a Service has pods that should serve.
+type podPresence int
+
+const (
+	// somePods means that a pod should serve, or that the pods cannot be read.
+	somePods podPresence = iota
+	// onlyEndingPods means that all pods are shutting down. That begins both a scale to zero and a rollout with the
+	// strategy Recreate.
+	onlyEndingPods
+	noPods
+)
+
+// podCheck is the last result of findPods.
+type podCheck struct {
+	found podPresence
+	at    time.Time
+	// isScaledToZero is true if two checks in a row have found no pods. A single check can fall between the deletion of a
+	// pod and the creation of its replacement.
+	isScaledToZero bool
+}
+
+// checkPods reads the Service's pods, at most once per podCheckPeriod.
+func (r *Reporter) checkPods(ctx context.Context) {
+	if last := &r.reported.outage.pods; time.Since(last.at) >= podCheckPeriod {
+		found := r.findPods(ctx, r.service)
+		*last = podCheck{found: found, at: time.Now(), isScaledToZero: found == noPods && last.found == noPods}
+	}
+}
+
+// findPods reads the Service's endpoints and, if they are all terminating, its pods. A pod is in no EndpointSlice until it
+// has an IP address.
+func (r *Reporter) findPods(ctx context.Context, service *v1.Service) podPresence {
 	ctx, cancel := context.WithTimeout(ctx, outageCheckTimeout)
 	defer cancel()
 	all, err := endpoints.List(ctx, r.options.Kubernetes, service)
-	if err != nil || slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return len(s.Endpoints) > 0 }) {
-		return false
+	hasSelector := len(service.Spec.Selector) > 0
+	shouldServe := func(e discovery.Endpoint) bool { return !hasSelector || !ptr.Deref(e.Conditions.Terminating, false) }
+	if err != nil || slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return slices.ContainsFunc(s.Endpoints, shouldServe) }) {
+		return somePods
 	}
-	if len(service.Spec.Selector) == 0 {
+	if !hasSelector {
 		// Without a selector or a slice, only the policy Local shows that the health checks depend on pods.
-		return len(all) > 0 || observe.UsesNodesWithLocalPolicy(service)
+		if len(all) > 0 || observe.UsesNodesWithLocalPolicy(service) {
+			return noPods
+		}
+		return somePods
 	}
-	pending, err := r.options.Kubernetes.CoreV1().Pods(service.Namespace).List(ctx, metav1.ListOptions{
-		LabelSelector: labels.SelectorFromSet(service.Spec.Selector).String(), FieldSelector: "status.phase=" + string(v1.PodPending),
-		ResourceVersion: fromWatchCache,
+	list, err := r.options.Kubernetes.CoreV1().Pods(service.Namespace).List(ctx, metav1.ListOptions{
+		LabelSelector: labels.SelectorFromSet(service.Spec.Selector).String(), ResourceVersion: fromWatchCache,
+		FieldSelector: "status.phase!=" + string(v1.PodSucceeded) + ",status.phase!=" + string(v1.PodFailed),
 	})
-	return err == nil && !slices.ContainsFunc(pending.Items, func(p v1.Pod) bool { return p.DeletionTimestamp == nil })
+	switch {
+	case err != nil, slices.ContainsFunc(lists.Pointers(list.Items), podShouldServe):
+		return somePods
+	case len(list.Items) > 0:
+		return onlyEndingPods
+	}
+	return noPods
+}
+
+// podShouldServe reports whether the application still needs the pod or a replacement. That includes a pod that was evicted
+// or has exceeded its grace period, because a StatefulSet replaces a pod only when it is gone.
+func podShouldServe(pod *v1.Pod) bool {
+	isDisrupted := slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
+		return c.Type == v1.DisruptionTarget && c.Status == v1.ConditionTrue
+	})
+	return pod.DeletionTimestamp == nil || isDisrupted || time.Now().After(pod.DeletionTimestamp.Time)
 }

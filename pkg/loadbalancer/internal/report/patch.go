@@ -173,7 +173,8 @@ func (r *Reporter) removeConditionsAndAnnotations(ctx context.Context, observed 
 	if readyConditionOf(listed) != nil || readyConditionOf(r.service) != nil {
 		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
 	}
-	for _, conditionType := range []string{spec.ConditionExempt, stored.ConditionReplaced, stored.ConditionAddressChanged} {
+	others := []string{spec.ConditionExempt, stored.ConditionReplaced, stored.ConditionAddressChanged, stored.ConditionPortsNotServed}
+	for _, conditionType := range others {
 		patch.setOrRemoveCondition(slices.Concat(listed.Status.Conditions, r.service.Status.Conditions), conditionType, nil)
 	}
 	if !deleted && observed != nil && assign.Served(r.service) {

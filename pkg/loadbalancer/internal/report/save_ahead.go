@@ -13,6 +13,7 @@ import (
 func (r *Reporter) SaveAhead(ctx context.Context, observed *observe.Observation) {
 	r.savePreexistingSettings(ctx, observed)
 	r.patchExemptCondition(ctx, observed)
+	r.trackPorts(observed) // an added port has no listener yet
 }
 
 // savePreexistingSettings copies values that were set directly in Octavia to the load-balancer-settings annotation. It
