@@ -107,8 +107,10 @@ groups:
           runbook: docs/how-to/troubleshoot-load-balancers.md#check-the-service
       - alert: UnderlayLoadBalancersWithoutMembers
         expr: |-
-          max by (cluster, namespace, service) (label_replace(label_replace(last_over_time(underlay_service_not_serving{reason="NoHealthyMember"}[3m])
-            unless ignoring (reason) last_over_time(underlay_service_never_served[3m]),
+          max by (cluster, namespace, service) (label_replace(label_replace(
+            underlay_service_not_serving{reason="NoHealthyMember"} unless ignoring (reason) underlay_service_never_served
+              or last_over_time(underlay_service_not_serving{reason="NoHealthyMember"}[3m])
+                unless ignoring (reason) last_over_time(underlay_service_never_served[3m]),
             "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
         for: 5m
         labels: {severity: critical}
@@ -124,7 +126,7 @@ groups:
         annotations:
           summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is disabled or has gone offline."
           runbook: docs/how-to/troubleshoot-load-balancers.md#the-load-balancer-is-disabled-or-offline
-      # A new Service has no clients yet.
+      # A port has no clients to lose if it has not served since it was added, or since the Service last had no pods.
       - alert: UnderlayLoadBalancersWithoutMembers
         expr: |-
           max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_serving{reason="NoHealthyMember"}
@@ -133,7 +135,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The load balancer of the new Service {{ $labels.namespace }}/{{ $labels.service }} has had no healthy member or ready pod yet."
+          summary: "Service {{ $labels.namespace }}/{{ $labels.service }} has a port that has not served yet, because it has no healthy member or no pod is ready."
           runbook: docs/how-to/troubleshoot-load-balancers.md#loadbalancerunhealthy-degraded-or-error
       - alert: UnderlayServiceWithoutPods
         expr: |-
@@ -142,7 +144,7 @@ groups:
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: "Service {{ $labels.namespace }}/{{ $labels.service }} selects no pod. Its application is scaled to zero or cannot create pods, or its selector is wrong."
+          summary: "Service {{ $labels.namespace }}/{{ $labels.service }} selects no pod, or only pods that are shutting down. Its application is scaled to zero or cannot create pods, or its selector is wrong."
           runbook: docs/how-to/troubleshoot-load-balancers.md#loadbalancerunhealthy-degraded-or-error
       # A Service that is down has one of the critical alerts above instead.
       - alert: UnderlayServiceNotReady
@@ -184,10 +186,12 @@ groups:
         annotations:
           summary: "Objects of the kind {{ $labels.kind }} whose Service is gone: {{ $value }}. They use quota, and may still serve traffic."
           runbook: docs/how-to/clean-up-after-a-cluster.md#orphaned-load-balancers-in-a-running-cluster
-      # A day: cert-manager renews even certificates of six days earlier than that.
+      # The last day, or the last fifth of the lifetime if that is shorter. cert-manager renews a certificate when a third remains.
       - alert: UnderlayCertificateExpires
         expr: |-
-          min by (cluster, namespace, service, secret) (label_replace(label_replace(underlay_certificate_expiration_timestamp_seconds,
+          min by (cluster, namespace, service, secret) (label_replace(label_replace(underlay_certificate_expiration_timestamp_seconds
+            unless underlay_certificate_expiration_timestamp_seconds - time()
+              > (underlay_certificate_expiration_timestamp_seconds - underlay_certificate_start_timestamp_seconds) / 5,
             "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) - time() < 86400
         for: 20m
         labels: {severity: critical}

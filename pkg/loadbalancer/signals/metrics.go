@@ -62,6 +62,10 @@ var (
 		Meaning: "When the certificate that a load balancer serves from a Secret expires, in seconds since 1970, as of the last resync.",
 		Advice:  "Less than two weeks ahead: see the event CertificateExpires.",
 	}).GaugeVec()
+	certificateStart = declareMetric(telemetry.Metric{
+		Name: "underlay_certificate_start_timestamp_seconds", Type: "gauge", Labels: []string{"namespace", "service", "secret"},
+		Meaning: "When the certificate that a load balancer serves from a Secret became valid, in seconds since 1970, as of the last resync.",
+	}).GaugeVec()
 	servicesNotReady = declareMetric(telemetry.Metric{
 		Name: "underlay_service_not_ready", Type: "gauge", Labels: []string{"namespace", "service", "reason"},
 		Meaning: "1 for each Service whose LoadBalancerReady condition is not True. The reason NotReconciled marks a new Service that has no condition yet.",
@@ -88,7 +92,7 @@ func Metrics() []telemetry.Metric {
 
 // Register makes the metrics visible to the process's /metrics.
 var Register = sync.OnceFunc(func() {
-	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, groupsRepaired, orphansByKind, certificateExpiry, servicesNotReady, podsWaiting, addressChanged, health.OutageGauge, health.NeverServedGauge)
+	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, groupsRepaired, orphansByKind, certificateExpiry, certificateStart, servicesNotReady, podsWaiting, addressChanged, health.OutageGauge, health.NeverServedGauge)
 })
 
 // Measure starts timing an operation. Call the returned function when the operation ends, to record its duration and
@@ -134,10 +138,12 @@ type Served struct {
 func UpdateGauges(balancers []*tree.Balancer, services []Served, orphans []assign.Orphan) {
 	used := map[string]bool{}
 	certificateExpiry.Reset()
+	certificateStart.Reset()
 	for _, s := range services {
 		used[s.BalancerID] = true
 		for _, c := range s.Certificates {
 			certificateExpiry.WithLabelValues(s.Service.Namespace, s.Service.Name, c.Secret).Set(float64(c.Expires.Unix()))
+			certificateStart.WithLabelValues(s.Service.Namespace, s.Service.Name, c.Secret).Set(float64(c.Issued.Unix()))
 		}
 	}
 	byHealth, byKind, failed := map[tree.Operating]float64{}, map[string]float64{}, 0.0

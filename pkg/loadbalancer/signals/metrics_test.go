@@ -46,7 +46,7 @@ func TestUpdateGauges(t *testing.T) {
 	signals.Register()
 	balancers := []*tree.Balancer{{ID: "shared", Operating: tree.Degraded, Provisioning: tree.Failed}, {ID: "of others", Operating: tree.Online}}
 	served := []signals.Served{
-		{Service: owner.Service{Namespace: "shop", Name: "web"}, BalancerID: "shared", Certificates: []tree.Certificate{{Secret: "tls", Expires: time.Unix(7, 0)}}},
+		{Service: owner.Service{Namespace: "shop", Name: "web"}, BalancerID: "shared", Certificates: []tree.Certificate{{Secret: "tls", Issued: time.Unix(3, 0), Expires: time.Unix(7, 0)}}},
 		{Service: owner.Service{Namespace: "shop", Name: "api"}, BalancerID: "shared"},
 	}
 	signals.UpdateGauges(balancers, served, []assign.Orphan{{Kind: assign.OrphanFloatingIP}})
@@ -56,6 +56,7 @@ func TestUpdateGauges(t *testing.T) {
 	for key, want := range map[string]float64{
 		"underlay_load_balancers DEGRADED": 1, "underlay_load_balancers ONLINE": 0, "underlay_load_balancers_failed": 1,
 		"underlay_load_balancer_orphans floating_ip": 1, "underlay_certificate_expiration_timestamp_seconds shop tls web": 7,
+		"underlay_certificate_start_timestamp_seconds shop tls web": 3,
 	} {
 		if before[key] != want || after[key] != 0 {
 			t.Errorf("%s: got %v, then %v; want %v, then 0", key, before[key], after[key], want)
