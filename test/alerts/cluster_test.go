@@ -31,6 +31,8 @@ type cluster struct {
 	credentialID string
 	// clusterCIDR is the controller manager's --cluster-cidr.
 	clusterCIDR string
+	// certificateAge is how long ago the certificates from newCertificate became valid.
+	certificateAge time.Duration
 
 	api    kubernetes.Interface
 	driver *controller.Service

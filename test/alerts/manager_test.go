@@ -144,7 +144,8 @@ func (c *cluster) addTLSService(validFor time.Duration) {
 func (c *cluster) newCertificate(validFor time.Duration) map[string][]byte {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(c.t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{"shop.example"}, NotBefore: time.Now(), NotAfter: time.Now().Add(validFor)}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{"shop.example"}}
+	template.NotBefore, template.NotAfter = time.Now().Add(-c.certificateAge), time.Now().Add(validFor)
 	public, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	must(c.t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)

@@ -65,9 +65,10 @@ func (s scenario) play(c *cluster) {
 const (
 	year = 365 * 24 * time.Hour
 
-	unreachable = "UnderlayCloudUnreachable{}"
-	refused     = "UnderlayCredentialsRefused{}"
-	dataClaim   = "PersistentVolumeClaim shop/data"
+	unreachable    = "UnderlayCloudUnreachable{}"
+	refused        = "UnderlayCredentialsRefused{}"
+	withoutMembers = "UnderlayLoadBalancersWithoutMembers"
+	dataClaim      = "PersistentVolumeClaim shop/data"
 )
 
 func failing(service string) []string {
@@ -203,7 +204,7 @@ var scenarios = map[string]scenario{
 		c.cloud.SetLoadBalancerStatus(id, "ERROR")
 		return func() { c.cloud.SetLoadBalancerStatus(id, "ACTIVE") }
 	}},
-	"no healthy member": {job: manager, want: down("UnderlayLoadBalancersWithoutMembers"), within: 9, cause: func(c *cluster) func() {
+	"no healthy member": {job: manager, want: down(withoutMembers), within: 9, cause: func(c *cluster) func() {
 		id := c.cloud.LoadBalancers()[0].ID
 		c.cloud.SetLoadBalancerOperatingStatus(id, "ERROR")
 		return func() { c.cloud.SetLoadBalancerOperatingStatus(id, "ONLINE") }
@@ -242,7 +243,7 @@ var scenarios = map[string]scenario{
 		c.setPods("web", false, 0)
 		return func() { c.setPods("web", true, 0) }
 	}},
-	"pods are Pending": {job: manager, want: down("UnderlayLoadBalancersWithoutMembers"), within: 9, cause: func(c *cluster) func() {
+	"pods are Pending": {job: manager, want: down(withoutMembers), within: 9, cause: func(c *cluster) func() {
 		c.setPods("web", false, 2)
 		return func() { c.setPods("web", true, 0) }
 	}},
@@ -250,6 +251,29 @@ var scenarios = map[string]scenario{
 		c.addService("api", nil)
 		c.setPods("api", false, 2)
 		return func() { c.setPods("api", true, 0) }
+	}},
+	"the new pods of a rollout crash": {
+		job: manager, want: down(withoutMembers), within: 14, cause: podsFail(phase{endingPod, 5}, phase{state: crashingPod}),
+	},
+	"a deleted pod is replaced late": {
+		job: manager, want: down(withoutMembers), within: 10, cause: podsFail(phase{minutes: 1}, phase{state: pendingPod}),
+	},
+	"the only pod is stuck terminating": {job: manager, want: down(withoutMembers), within: 9, cause: podsFail(phase{state: stuckPod})},
+	"the only pod is evicted":           {job: manager, want: down(withoutMembers), within: 9, cause: podsFail(phase{state: evictedPod})},
+	"pods crash after waking from zero and serving": {
+		job: manager, want: down(withoutMembers), within: 25, cause: podsFail(phase{minutes: 8}, phase{readyPod, 8}, phase{state: crashingPod}),
+	},
+	"pods stay Pending after waking from zero": {
+		job: manager, want: []string{withoutMembers + `{service="web",severity="warning"}`}, cause: podsFail(phase{minutes: 8}, phase{state: pendingPod}),
+	},
+	"a port stops beside a spare port": {job: manager, want: down(withoutMembers), within: 13, cause: func(c *cluster) func() {
+		c.addSparePort()
+		sleep(5)
+		c.setNodePortAnswers(30000+'w', false)
+		return func() {
+			c.setNodePortAnswers(30000+'w', true)
+			c.setNodePortAnswers(spareNodePort, true)
+		}
 	}},
 	"amphora dies without capacity": {job: manager, want: down("UnderlayServiceDown"), within: 9, lingers: 60, cause: withoutCapacity(func(c *cluster, id string) {
 		c.cloud.StartHealthManager()
@@ -306,11 +330,21 @@ var scenarios = map[string]scenario{
 		return func() { c.cloud.DeleteLoadBalancer(orphan.ID) }
 	}},
 	"certificate expires": {job: manager, want: []string{`UnderlayCertificateExpires{namespace="shop",service="api",secret="tls"}`}, cause: func(c *cluster) func() {
+		c.certificateAge = 89 * 24 * time.Hour
 		c.addTLSService(12 * time.Hour)
 		return func() {
 			kubetest.Update(c.t, c.api.CoreV1().Secrets("shop"), "tls", func(s *v1.Secret) { s.Data = c.newCertificate(year) })
 		}
 	}},
+	"short certificate is not renewed": {
+		job: manager, want: []string{`UnderlayCertificateExpires{service="api"}`}, within: 35, cause: func(c *cluster) func() {
+			c.certificateAge = 19 * time.Hour // the last fifth of 24 hours begins 12 minutes later
+			c.addTLSService(5 * time.Hour)
+			return func() {
+				kubetest.Update(c.t, c.api.CoreV1().Secrets("shop"), "tls", func(s *v1.Secret) { s.Data = c.newCertificate(year) })
+			}
+		},
+	},
 
 	"attachment stuck": {job: driver, want: stuck("ControllerPublishVolume", dataClaim), cause: func(c *cluster) func() {
 		id := c.createVolume("data")
