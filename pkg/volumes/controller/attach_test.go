@@ -284,7 +284,7 @@ func TestAttach_ServerInError(t *testing.T) {
 		p.attach(v, w.nodes[0])
 		w.cloud.SetServerStatus(w.nodes[0], "ERROR")
 		refused(w, p.ControllerPublishVolume, publish(other, w.nodes[0]), codes.FailedPrecondition, "stuck")
-		refused(w, p.ControllerUnpublishVolume, unpublish(v, w.nodes[0]), codes.FailedPrecondition, w.nodes[0], "deleting")
+		refused(w, p.ControllerUnpublishVolume, unpublish(v, w.nodes[0]), codes.FailedPrecondition, w.nodes[0], "server is in ERROR", "#volumeheld")
 		if !p.hasEvent("VolumeHeld") {
 			t.Error("the owner of the volume heard nothing")
 		}

@@ -144,7 +144,7 @@ func (c *copyOperation) unresolvedFailures(ctx context.Context, unscheduled back
 // refuseDuringOutage returns the error for a backup during an outage of the backup service. Its temporary volume could
 // not be created, and a backup directly from the snapshot might clear the status of another volume.
 func (c *copyOperation) refuseDuringOutage(ctx context.Context, unscheduled block.Backup, volumeErr error) error {
-	refusal := status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume until the backup service is seen to run, or until %s, because Cinder has not assigned backup %s to a backup service: %s",
+	refusal := status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume until %s at the latest, because no backup service has taken backup %s: %s",
 		c.name, unscheduled.CreatedAt.Add(c.retryDelay(unscheduled)).UTC().Format("Jan 2 15:04 MST"), backupLabel(unscheduled), status.Convert(volumeErr).Message())
 	if v, err := c.p.volume(ctx, unscheduled.VolumeID); err == nil && v.Status != block.StatusGone && unscheduled.NeverScheduled() {
 		return withRemedy(refusal, verdict.OfUnscheduledBackup(v))

@@ -62,8 +62,8 @@ func (p *project) checkErasesNoOtherBackup(ctx context.Context, c volumeCopy) er
 	}
 	return p.postponed.add(c, withDependentsRemedy(
 		status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because Cinder's Ceph backup driver would erase the data of backup %s with it", c.id, backupLabel(*owner)),
-		verdict.Remedy{Text: "take a new backup of the PVC, and then delete the VolumeSnapshot of backup " + owner.ID +
-			" or wait until it expires (`kubectl get volumesnapshotcontents -o yaml` shows the IDs); do not delete backup " + c.id + " in OpenStack before that"}))
+		verdict.Remedy{Text: "take a new backup, then delete the VolumeSnapshot of backup " + owner.ID +
+			" (see `kubectl get volumesnapshotcontents -o yaml`); do not delete backup " + c.id + " in OpenStack first"}))
 }
 
 // awaitOtherBackup returns the error for an operation that has to wait for another backup of the same volume.

@@ -29,8 +29,9 @@ func (s *Service) deleteUnscheduled(ctx context.Context, p *project, c volumeCop
 		return err
 	}
 	p.emptyBackups.Store(c.id, c.volumeID)
-	s.recordEvent(ctx, copySubject(c.name, c.metadata), eventSnapshotNotDeleted, c.id, "Backup "+c.id+" never started and has no data. Its VolumeSnapshot is deleted, "+
-		"but its record stays in Cinder and counts against the backup quota: "+status.Convert(err).Message()+". Fix: "+remedyOf(err).Advice(verdict.BlocksRequest))
+	s.recordEvent(ctx, copySubject(c.name, c.metadata), eventSnapshotNotDeleted, c.id,
+		"Backup "+c.id+" never started, but its record stays in Cinder and uses backup quota: "+
+			status.Convert(err).Message()+". Fix: "+remedyOf(err).Advice(verdict.BlocksRequest))
 	return nil
 }
 

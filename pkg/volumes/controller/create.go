@@ -94,7 +94,7 @@ func (c *creation) warnOfSingleAttachment(ctx context.Context, v block.Volume, c
 	if !v.Multiattach && slices.ContainsFunc(capabilities, func(c *csi.VolumeCapability) bool { return manyNodes(c.GetAccessMode().GetMode()) }) {
 		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventNotMultiattach, v.ID, fmt.Sprintf(
 			"The PVC is ReadOnlyMany, but volume type %q does not support multiattach, so its Pods can run on only one node at a time. "+
-				"To use it on several nodes, create it with a StorageClass whose parameter type names a volume type with multiattach", v.Type))
+				"For several nodes, recreate it with a StorageClass of a multiattach type", v.Type))
 	}
 }
 

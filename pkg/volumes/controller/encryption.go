@@ -109,7 +109,7 @@ func (c *creation) mayHaveLostEncryption(ctx context.Context, v block.Volume) (b
 func (c *creation) plainBackupRisk() restoreRisk {
 	return restoreRisk{
 		"the StorageClass encrypts, but the backup shows no encryption, and Cinder restores a plain backup without encrypting it",
-		"if the backup is plain, restore it with a StorageClass without encryption, and copy the files to a new PVC of this class",
+		"restore it with a StorageClass without encryption, and copy the files to a PVC of this class",
 		allowUnencrypted,
 	}
 }
@@ -121,7 +121,7 @@ func checkStaysEncrypted(v block.Volume, desired modifyRequest) error {
 		return nil
 	}
 	return status.Errorf(codes.FailedPrecondition, "volume %s must stay encrypted, and Cinder does not show whether type %q is; if it is, "+
-		"confirm the migration as docs/how-to/use-volumes.md#change-the-volume-type-or-metadata describes", v.ID, desired.volumeType)
+		"confirm the migration by setting the volume's property %s to an empty value; see %s", v.ID, desired.volumeType, metadataEncryption, block.ManualRetype)
 }
 
 func isRetypeConfirmed(v block.Volume) bool {

@@ -28,10 +28,10 @@ func (g *groupOperation) checkWriteOrder(volumes []block.Volume) error {
 		return nil
 	}
 	return withRemedy(
-		status.Errorf(codes.FailedPrecondition, "group snapshot %s may not keep the order of writes: several volumes are attached, such as %s, "+
-			"and Cinder may take their snapshots one after another", g.name, strings.Join(attached[:2], " and ")),
-		verdict.Remedy{Text: "take it while no Pod uses the volumes, or use a VolumeGroupSnapshotClass with the parameter `consistency: application` if you freeze the application, " +
-			"or `consistency: backend` if the storage backend takes simultaneous snapshots, which Ceph does not"})
+		status.Errorf(codes.FailedPrecondition, "group snapshot %s may not keep the order of writes, because volumes %s are attached",
+			g.name, strings.Join(attached[:2], " and ")),
+		verdict.Remedy{Text: "stop their Pods, or set `consistency: application` in the VolumeGroupSnapshotClass if you freeze the application, " +
+			"or `consistency: backend` if the backend takes simultaneous snapshots (Ceph does not)"})
 }
 
 // confirmWriteOrder repeats checkWriteOrder before a group snapshot is returned for the first time. If its volumes were

@@ -24,7 +24,7 @@ func withDatabase(t *testing.T, test func(w *testCloud, p *process, tables strin
 }
 
 func TestWriteOrder_AttachedVolumes(t *testing.T) {
-	for _, remedy := range []string{"while no Pod uses", "backend", "application"} {
+	for _, remedy := range []string{"stop their Pods", "backend", "application"} {
 		withDatabase(t, func(w *testCloud, p *process, tables string, request *csi.CreateVolumeGroupSnapshotRequest) {
 			p.attach(tables, w.nodes[0])
 			w.cloud.ResetCalls()
@@ -32,7 +32,7 @@ func TestWriteOrder_AttachedVolumes(t *testing.T) {
 			if got := w.cloud.Count("POST /groups") + w.cloud.Count("POST /group_snapshots"); got > 0 {
 				w.t.Errorf("the refused request has caused %d writes", got)
 			}
-			if remedy == "while no Pod uses" {
+			if remedy == "stop their Pods" {
 				p.detach(tables, w.nodes[0])
 			} else {
 				request.Parameters["consistency"] = remedy

@@ -77,4 +77,4 @@ func (s *Service) checkNotHandedOver(ctx context.Context, v block.Volume) error 
 }
 
 // takeOverAdvice has no command, because the driver cannot see whether the other cluster uses the volume.
-const takeOverAdvice = "If no other cluster uses it, see " + block.ManualOtherOwner
+const takeOverAdvice = "If no other cluster uses it, set its property " + block.MetadataHandedOverTo + " to an empty value; see " + string(block.ManualOtherOwner)

@@ -196,7 +196,7 @@ var refusedCases = map[string]refusedCase{
 		defer w.cloud.SetBackupService(false)
 		return backingUpDirectly(w, p, volume)
 	}},
-	"backup: no backup service": {"has not assigned", 0, func(w *testCloud, p *process, volume string) attempt {
+	"backup: no backup service": {"no backup service has taken", 0, func(w *testCloud, p *process, volume string) attempt {
 		first := p.create("first", 1).GetVolumeId()
 		w.cloud.SetVolumeQuota("", "volumes", 2)
 		p.unscheduledBackup("failed", first, fullBackup)

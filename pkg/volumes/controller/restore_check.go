@@ -81,7 +81,7 @@ func keptVolumeError(v block.Volume, cause error) error {
 // deleteIfUnused returns the repair that lets the restore into a volume start again.
 func deleteIfUnused(v block.Volume) advice.Repair {
 	return advice.Deletes(text.Commandf("openstack volume delete %s", v.ID), "the data in the volume is lost", block.ManualPending).
-		Requires("# to restore the backup again, make sure that no server or PersistentVolume uses the volume and that you do not need its data")
+		Requires("# to restore again, if no server or PersistentVolume uses the volume")
 }
 
 // restoreProgress says whether the restore into a volume has finished, as far as Cinder reveals. It applies to a volume

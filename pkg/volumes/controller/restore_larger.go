@@ -118,8 +118,8 @@ func (c *creation) addExtension(ctx context.Context, v block.Volume, use usage) 
 // and only an administrator can then reset its status (cinder/volume/drivers/nfs.py, extend_volume).
 func (c *creation) shortFileRisk(v block.Volume) restoreRisk {
 	risk := restoreRisk{
-		problem: "the volume is too short if your volumes are files, as on NFS. Its Pod then does not start until you stop the Pod, " +
-			"wait until the volume is detached, and expand the PVC by 1 GiB",
+		problem: "the volume is too short if your volumes are files, as on NFS. " +
+			"If its Pod does not start, stop the Pod and expand the PVC by 1 GiB after the detachment",
 		remedy:     "create the PVC again when Cinder can extend a volume to " + strconv.FormatInt(v.SizeGiB+extensionGiB, 10) + " GiB",
 		acceptedBy: allowInexact,
 	}

@@ -54,8 +54,8 @@ func (h Host) Capacity() (capacity int, reason string) {
 const (
 	boundByNova  = "Nova attaches at most 256 disks to a server, its own included"
 	boundBySlots = "each virtio-blk disk needs a free PCI slot; for more volumes, " + useSCSI
-	boundByPorts = "each virtio-blk disk of a q35 machine needs a free PCI Express port, and by default Nova leaves one; " +
-		"for more volumes, ask your OpenStack administrator to raise num_pcie_ports in [libvirt] of nova.conf, which applies from the next hard reboot, or " + useSCSI
+	boundByPorts = "each virtio-blk disk of a q35 machine needs a free PCI Express port; " +
+		"for more volumes, have num_pcie_ports raised in nova.conf and hard-reboot the server, or " + useSCSI
 	useSCSI = "create the server from an image with hw_disk_bus=scsi and hw_scsi_model=virtio-scsi"
 )
 

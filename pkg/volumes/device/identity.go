@@ -87,8 +87,8 @@ func (h Host) refresh(d Disk, volumeID string) error {
 		return nil
 	}
 	if IsClaimed(d) || h.kubeletUse().hasMounted(d.Name, d.Number.String()) {
-		return fmt.Errorf("%w %s: it has replaced the disk with the serial %s as %s, which is still in use%s; "+
-			"writes for the old disk reach this volume, so first move its Pod to another node", ErrConflict, volumeID, h.serial(d.Name), d.Path, h.HeldBy(d))
+		return fmt.Errorf("%w %s: it has replaced the disk with the serial %s as %s, which is still in use%s. "+
+			"Writes for the old disk reach this volume, so move its Pod first", ErrConflict, volumeID, h.serial(d.Name), d.Path, h.HeldBy(d))
 	}
 	if err := h.Rescan(d); err != nil {
 		return err

@@ -32,7 +32,7 @@ func checkInterruptedMkfs(r io.ReaderAt, size int64, d Disk, kind string, at int
 		}
 		at = int64(i)
 	}
-	return fmt.Errorf("%w: a mkfs.%s was interrupted on this device, and the data at byte %d is not from it: the volume was used without a filesystem, or its filesystem is damaged; %s",
+	return fmt.Errorf("%w: a mkfs.%s was interrupted on this device, which has other data at byte %d; %s",
 		ErrNotBlank, kind, at, UnknownDataAdvice(d.Path))
 }
 

@@ -25,5 +25,5 @@ func UnknownDataAdvice(path string) string {
 		FollowedBy("# or for XFS", text.Commandf("xfs_repair %s", path), "# or for btrfs", text.Commandf("btrfs rescue super-recover %s", path))
 	erase := advice.Deletes(text.Commandf("blkdiscard --zeroout %s", path), "all data of the volume is erased", block.ManualNotBlank).
 		Requires("# only if the data is not needed and no other node uses the volume")
-	return "if it has raw data, use it with volumeMode Block; otherwise " + repair.Clause(unmountable) + "; " + erase.Clause(unmountable)
+	return "for raw data, use volumeMode Block; otherwise " + repair.Clause(unmountable) + "; " + erase.Clause(unmountable)
 }

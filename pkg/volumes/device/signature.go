@@ -49,7 +49,7 @@ func (t Tools) probe(ctx context.Context, path string, noise bool) (string, erro
 		return "", nil
 	case errors.As(err, &exit) && exit.ExitStatus() == blkidAmbivalent:
 		return "", fmt.Errorf("%w: %s has the signatures of several filesystems; list them with `wipefs %[2]s` on this node, "+
-			"and to remove the outdated one, see %s", ErrNotBlank, path, block.ManualNotBlank)
+			"take a snapshot, and erase the outdated one; see %s", ErrNotBlank, path, block.ManualNotBlank)
 	case err != nil:
 		return "", fmt.Errorf("run blkid on %s: %w: %s", path, err, shortOutput(out))
 	}

@@ -40,10 +40,10 @@ func adviceFor(err error) string {
 	case errors.Is(err, device.ErrAbsent):
 		return "; if this persists, compare `openstack server volume list SERVER` with `lsblk -o +SERIAL` on this node, and see " + string(block.ManualNoDevice)
 	case errors.Is(err, device.ErrConflict):
-		return "; run `udevadm trigger --subsystem-match=block` on this node, and if that does not help, see " + string(block.ManualMount)
+		return "; run `udevadm trigger --subsystem-match=block` on this node, and if that does not help, drain and reboot the node; see " + string(block.ManualMount)
 	case errors.Is(err, device.ErrNotGrown):
-		return "; if this persists, the volume keeps its old size on this server until it is detached and attached again: see " + string(block.ManualResize) + "; " +
-			"if it was restored from a backup and has never started, expand its PVC by 1 GiB while it is detached"
+		return "; if this persists, stop the volume's Pods until it is detached, and expand a restored PVC that has never started by 1 GiB; see " +
+			string(block.ManualResize)
 	case errors.Is(err, device.ErrNotResizable):
 		return "; copy the data to a larger volume"
 	}
@@ -52,7 +52,7 @@ func adviceFor(err error) string {
 
 // wrongDeviceError is the error for a path of a volume at which another device is mounted.
 func wrongDeviceError(path string, mounted device.Number, volumeID string, actual device.Number) error {
-	return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s: unmount the path if no Pod uses it, or else see %s",
+	return errorf(codes.FailedPrecondition, "%s has device %s mounted, and volume %s is %s: unmount the path if no Pod uses it, or else drain and reboot the node; see %s",
 		path, mounted, volumeID, actual, block.ManualMount)
 }
 

@@ -65,7 +65,7 @@ func TestJournal_CloneHasSyncedFiles(t *testing.T) {
 			}
 			v.must(v.unpublish(v.target), v.unstage())
 		}
-		want(w.T, "stage", w.stage(readOnlyMany(kind)), codes.FailedPrecondition, "clone the clone as ReadOnlyMany")
+		want(w.T, "stage", w.stage(readOnlyMany(kind)), codes.FailedPrecondition, "ReadWriteOnce clone of the PVC, or accept missing files with the mount option "+skipJournal[kind])
 		single := w.clone(false)
 		read(single, mountCapability(kind))
 		read(single.clone(true), readOnlyMany(kind))

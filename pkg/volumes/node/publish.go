@@ -46,7 +46,7 @@ func (s *Service) publishMount(ctx context.Context, r *csi.NodePublishVolumeRequ
 		return err
 	}
 	if _, err := os.Stat(req.staging); !isMounted && err != nil {
-		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s: the kubelet stages it again when no Pod of this node uses it; see %s", req.volumeID, req.staging, block.ManualMount)
+		return errorf(codes.FailedPrecondition, "volume %s is not staged at %s: delete the Pods that use it on this node, so that the kubelet stages it again; see %s", req.volumeID, req.staging, block.ManualMount)
 	}
 	if !isMounted || !s.host.HasDevice(staged.number) || s.hasFailed(staged, req.readOnly) {
 		if staged, err = s.restage(ctx, r); err != nil {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"k8s.io/klog/v2"
 
+	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/device"
 )
 
@@ -80,11 +81,10 @@ func checkJournal(d device.Disk, kind string, req stageRequest) error {
 	if !req.readOnly || !hasJournal || slices.Contains(req.flags, flag) || !device.NeedsReplay(d, kind) {
 		return nil
 	}
-	why := "cannot be replayed while another node may have it attached (if its type is not multiattach, stop its Pods until it is detached, then start them again)"
+	why := "cannot be replayed while another node may have it attached"
 	if req.mayWrite() { // the hypervisor protects the disk, the journal is damaged, or a mount option is wrong
 		why = "could not be replayed (see `journalctl -k` on this node)"
 	}
-	return errorf(codes.FailedPrecondition, "volume %s is not mounted, because files would be missing: it crashed or was copied while it was mounted, and its journal %s. "+
-		"To get all files, clone the PVC as ReadWriteOnce and run a Pod with the clone; for several nodes, then stop that Pod and clone the clone as ReadOnlyMany. "+
-		"To do without the latest files, add %s to mountOptions of the PersistentVolume", req.volumeID, why, flag)
+	return errorf(codes.FailedPrecondition, "volume %s is not mounted, because files would be missing: its journal %s. "+
+		"Use a ReadWriteOnce clone of the PVC, or accept missing files with the mount option %s; see %s", req.volumeID, why, flag, block.ManualReadOnly)
 }

@@ -10,7 +10,7 @@ import (
 
 // QuotaExceeded returns the remedy for an exceeded Cinder quota when it is not known which quota that is.
 func QuotaExceeded() Remedy {
-	return remedy(0, "compare with `openstack limits show --absolute`; delete what is not needed, or your OpenStack administrator can raise the quota, for example with `openstack quota set --gigabytes 2000 PROJECT`")
+	return remedy(0, "reduce the usage in `openstack limits show --absolute`, or your OpenStack administrator can raise the quota, as in `openstack quota set --gigabytes 2000 PROJECT`")
 }
 
 // NamedQuotaExceeded returns the remedy for an exceeded Cinder quota. quota is the flag of `openstack quota set` that raises
@@ -31,8 +31,8 @@ func CloudFails() Remedy {
 
 // CinderFails returns the remedy for an operation that Cinder repeatedly accepts and then fails to complete.
 func CinderFails() Remedy {
-	return remedy(retryGrace, "`openstack --os-volume-api-version 3.3 volume message list` shows Cinder's reasons; choose another type or size, "+
-		"or your OpenStack administrator can check the backends with `openstack volume service list`").withKind(KindCinderFails)
+	return remedy(retryGrace, "see why with `openstack --os-volume-api-version 3.3 volume message list`; choose another type or size, "+
+		"or your OpenStack administrator can check `openstack volume service list`").withKind(KindCinderFails)
 }
 
 // CinderRefuses returns the remedy for a request that Cinder rejects although the volume's status allows it. The likely
@@ -40,13 +40,13 @@ func CinderFails() Remedy {
 // another project.
 func CinderRefuses(volumeID string) Remedy {
 	return remedy(operationGrace, "your OpenStack administrator can look for a migration, a frozen backend or snapshots of other projects with `openstack volume show %s`; "+
-		"to end a failed migration, see %s", volumeID, block.ManualReset)
+		"a failed migration needs a reset of the migration status; see %s", volumeID, block.ManualReset)
 }
 
 // NoBackupService returns the remedy for a backup that Cinder cannot start or delete because no cinder-backup answers.
 func NoBackupService() Remedy {
-	return remedy(retryGrace, "your OpenStack administrator can check with `openstack volume service list --service cinder-backup`; "+
-		"if it runs only in another zone, set the parameter availability of the VolumeSnapshotClass; a cloud without that service supports only type: snapshot").withKind(KindNoBackupService)
+	return remedy(retryGrace, "your OpenStack administrator can check `openstack volume service list --service cinder-backup`; "+
+		"in the VolumeSnapshotClass, set the parameter availability to that service's zone, or type: snapshot if there is none").withKind(KindNoBackupService)
 }
 
 // NotDeleted returns the remedy for an object that still exists after Cinder accepted its deletion, for no visible
@@ -69,31 +69,32 @@ func GroupSnapshotNotDeleted(id string) Remedy {
 // that were created from it exist.
 func DeleteVolumesFirst(id string) Remedy {
 	return remedy(0, "wait until their owners delete them, or ask your OpenStack administrator to flatten them; "+
-		"a volume without a PVC may belong to another cluster or to a running backup, so look up its owner with `openstack volume show %s`", id)
+		"one without a PVC may still be in use (see `openstack volume show %s`)", id)
 }
 
 // DeleteCopiesFirst returns the remedy for an object on which snapshots or backups depend. It deliberately has no
 // command that deletes them. Velero removes the VolumeSnapshot of each finished backup, so a missing VolumeSnapshot
 // does not prove that one is unused.
 func DeleteCopiesFirst(kind, id string) Remedy {
-	return remedy(0, "wait until your retention policy has deleted them, or delete the VolumeSnapshots that you no longer need (`kubectl get volumesnapshotcontents -o yaml` shows the IDs); "+
-		"a %s without a VolumeSnapshot may belong to a backup tool such as Velero, so look up its owner with `openstack --os-volume-api-version 3.43 volume %[1]s show %s`", kind, id)
+	return remedy(0, "wait for your retention policy, or delete unneeded VolumeSnapshots (see `kubectl get volumesnapshotcontents -o yaml`); "+
+		"a %s without one may belong to a backup tool (see `openstack --os-volume-api-version 3.43 volume %[1]s show %s`)", kind, id)
 }
 
 // DeleteGroupSnapshotFirst returns the remedy for a volume whose snapshot is part of a group snapshot.
 func DeleteGroupSnapshotFirst(id string) Remedy {
-	return remedy(0, "wait until the group snapshot expires, or delete its VolumeGroupSnapshot if you no longer need it; "+
-		"without one it may belong to a backup tool such as Velero, so look up its owner with `openstack --os-volume-api-version 3.14 volume group snapshot show %s`", id)
+	return remedy(0, "wait until the group snapshot expires, or delete its VolumeGroupSnapshot if it is unneeded; "+
+		"without one it may belong to a backup tool (see `openstack --os-volume-api-version 3.14 volume group snapshot show %s`)", id)
 }
 
 // LeaveGroup returns the remedy for an operation that is impossible while the volume is in a group.
 func LeaveGroup(groupID string) Remedy {
-	return remedy(0, "look up the owner of the group with `openstack --os-volume-api-version 3.13 volume group show %s`; to remove a volume from it, see %s", groupID, block.ManualOtherOwner)
+	return remedy(0, "look up the owner of the group with `openstack --os-volume-api-version 3.13 volume group show %s`; "+
+		"if they agree, remove the volume from group %[1]s; see %s", groupID, block.ManualOtherOwner)
 }
 
 // NeedsDetachedVolume returns the remedy for a change that Cinder makes only to a detached volume.
 func NeedsDetachedVolume() Remedy {
-	return remedy(0, "the change is made when no Pod uses the PVC; before you interrupt them, see %s", block.ManualStopPods)
+	return remedy(0, "stop the Pods that use the PVC until the change is made; first make sure that scaling down does not delete the PVC; see %s", block.ManualStopPods)
 }
 
 // ChangeClass returns the remedy for a retype that Cinder started and could not complete.

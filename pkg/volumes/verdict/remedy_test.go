@@ -184,3 +184,16 @@ func TestRemedy_FitsIntoEvent(t *testing.T) {
 		}
 	}
 }
+
+// The evacuation of a server is exempt, because it is safe only with all of its steps. A command counts as one word.
+func TestRemedy_IsShort(t *testing.T) {
+	command := regexp.MustCompile("`[^`]*`")
+	reported := map[string]bool{}
+	for _, r := range allRemedies() {
+		got := command.ReplaceAllString(r.Advice(verdict.BlocksWorkload), "COMMAND")
+		if words := len(strings.Fields(got)); words > 45 && r.Text != cloud.HypervisorAdvice && !reported[got] {
+			reported[got] = true
+			t.Errorf("got %d words: %s", words, got)
+		}
+	}
+}

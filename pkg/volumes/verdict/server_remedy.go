@@ -23,8 +23,7 @@ func OfServer(s block.Server, v block.Volume) Remedy {
 		return remedy(0, "the server is in rescue mode").
 			WithRepair(advice.Restarts(text.Commandf("openstack server unrescue %s", s.ID), "the rescue session ends", block.ManualHeld))
 	case s.Status == block.ServerError: // the guest may still run, for example after a failed migration
-		return remedy(0, "the server is in ERROR; if it cannot be rebooted, deleting it frees its volumes, but %s", cloud.ServerDeletionWarning).
-			WithRepair(hardReboot(s.ID, block.ManualHeld))
+		return remedy(0, "the server is in ERROR").WithRepair(hardReboot(s.ID, block.ManualHeld))
 	case s.Status == block.ServerBuild:
 		return remedy(2*operationGrace, "if Nova is no longer building the server, send your OpenStack administrator the output of `openstack server event list %s`", s.ID)
 	case s.TaskState == "powering-off": // Nova accepts a request to stop a server whose hypervisor is down
@@ -38,8 +37,10 @@ func OfServer(s block.Server, v block.Volume) Remedy {
 	}
 }
 
-// hardReboot returns the repair that restarts a server. The driver does not know the name of the server's node.
+// hardReboot returns the repair that restarts a server. The driver does not know the name of the server's node. The
+// alternative is to delete the server, for which the manual has the precautions.
 func hardReboot(serverID string, manual advice.Section) advice.Repair {
 	return advice.Restarts(text.Commandf("openstack server reboot --hard %s", serverID), "all Pods of that node restart", manual).
-		Requires("# drain the server's node if it is Ready").FollowedBy("# uncordon the node")
+		Requires("# drain the server's node if it is Ready").
+		FollowedBy("# uncordon the node", text.Command("# and if that does not help, see "+manual))
 }

@@ -16,9 +16,9 @@ func OfSnapshot(s block.Snapshot) Remedy {
 // OfBackup returns the remedy for a backup that stays in its current status.
 func OfBackup(b block.Backup) Remedy {
 	if b.NeverScheduled() {
-		r := remedy(0, "create a new VolumeSnapshot when a backup service runs in the zone: %s", NoBackupService().Text)
+		r := remedy(0, "create a new VolumeSnapshot when a backup service runs: %s", NoBackupService().Text)
 		if b.SnapshotID != "" {
-			r.Text += "; Cinder has also changed the status of volume " + b.VolumeID + ", which the administrator must reset to in-use or available"
+			r.Text += "; the administrator must also reset the status of volume " + b.VolumeID + " to in-use or available"
 		}
 		return r
 	}
@@ -31,7 +31,8 @@ func ofCopy(kind, id string, status block.SnapshotStatus, sizeGiB int64) Remedy 
 	case block.SnapshotGone, block.SnapshotAvailable:
 		return Remedy{}
 	case block.SnapshotError:
-		return remedy(0, "the %s cannot be restored, so use another VolumeSnapshot, which `kubectl get volumesnapshots --all-namespaces` lists; to remove the failed one, see %s",
+		return remedy(0, "the %s cannot be restored, so use another VolumeSnapshot, which `kubectl get volumesnapshots --all-namespaces` lists; "+
+			"delete the failed one after any Pending PVC that uses it; see %s",
 			kind, block.ManualFailedSnapshot)
 	case block.SnapshotErrorDeleting:
 		return remedy(0, operationFailed).withRecordRepair(fail.Requires(ifCauseRemoved))

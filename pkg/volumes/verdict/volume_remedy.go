@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"underlay/internal/advice"
-	"underlay/internal/cloud"
 	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
 )
@@ -148,7 +147,7 @@ func OfAttachmentOnlyInNova(v block.Volume, serverID string) Remedy {
 		// Nova stores connection_info only when an attachment is complete, and libvirt's driver cannot detach a volume
 		// without it (nova/virt/libvirt/driver.py, _get_volume_driver). So Cinder's attachment has to go first.
 		if len(v.Attachments) > 0 {
-			unfinished.Text += "; other servers use the volume, so do not reset it to available: see " + string(block.ManualLostAttachment)
+			unfinished.Text += "; other servers use the volume, so do not reset it to available: an administrator must delete only the unfinished attachment; see " + string(block.ManualLostAttachment)
 			return unfinished
 		}
 		return unfinished.withRecordRepair(markDetached(v.ID).Requires(ifNovaIsIdle))
@@ -159,6 +158,6 @@ func OfAttachmentOnlyInNova(v block.Volume, serverID string) Remedy {
 	default:
 	}
 	// nova/compute/manager.py, _delete_dangling_bdms
-	return remedy(disagreementGrace, "Nova has kept its record of an attachment that Cinder no longer has. Since OpenStack 2023.2, a reboot removes most such records; "+
-		"otherwise the node has to be replaced, but %s", cloud.ServerDeletionWarning).WithRepair(hardReboot(serverID, block.ManualLostAttachment)).held()
+	return remedy(disagreementGrace, "Nova has a stale attachment, which a reboot usually removes since OpenStack 2023.2").
+		WithRepair(hardReboot(serverID, block.ManualLostAttachment)).held()
 }
