@@ -50,7 +50,7 @@ func TestJournal_NoPodWithoutSyncedFiles(t *testing.T) {
 		c := readOnlyMany(kind)
 		for range 2 {
 			want(w.T, "stage", w.stage(c), codes.FailedPrecondition, "add "+skipJournal[kind]+" to mountOptions")
-			want(w.T, "publish", w.publish(c, w.target, false), codes.FailedPrecondition, "clone the PVC as ReadWriteOnce")
+			want(w.T, "publish", w.publish(c, w.target, false), codes.FailedPrecondition, "Clone the PVC as ReadWriteOnce")
 			w.restart()
 		}
 	})
@@ -65,7 +65,7 @@ func TestJournal_CloneHasSyncedFiles(t *testing.T) {
 			}
 			v.must(v.unpublish(v.target), v.unstage())
 		}
-		want(w.T, "stage", w.stage(readOnlyMany(kind)), codes.FailedPrecondition, "ReadWriteOnce clone of the PVC, or accept missing files with the mount option "+skipJournal[kind])
+		want(w.T, "stage", w.stage(readOnlyMany(kind)), codes.FailedPrecondition, "Clone the PVC as ReadWriteOnce")
 		single := w.clone(false)
 		read(single, mountCapability(kind))
 		read(single.clone(true), readOnlyMany(kind))

@@ -82,9 +82,13 @@ func checkJournal(d device.Disk, kind string, req stageRequest) error {
 		return nil
 	}
 	why := "cannot be replayed while another node may have it attached"
-	if req.mayWrite() { // the hypervisor protects the disk, the journal is damaged, or a mount option is wrong
+	fix := "Clone the PVC as ReadWriteOnce, or add " + flag + " to mountOptions of the PersistentVolume to do without them"
+	switch {
+	case req.mayWrite(): // the hypervisor protects the disk, the journal is damaged, or a mount option is wrong
 		why = "could not be replayed (see `journalctl -k` on this node)"
+	case req.sharingUnknown:
+		fix = "Stop its Pods until it is detached, then start them again"
 	}
-	return errorf(codes.FailedPrecondition, "volume %s is not mounted, because files would be missing: its journal %s. "+
-		"Use a ReadWriteOnce clone of the PVC, or accept missing files with the mount option %s; see %s", req.volumeID, why, flag, block.ManualReadOnly)
+	return errorf(codes.FailedPrecondition, "volume %s is not mounted, because files would be missing: its journal %s. %s; see %s",
+		req.volumeID, why, fix, block.ManualReadOnly)
 }

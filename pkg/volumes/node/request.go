@@ -29,6 +29,8 @@ type stageRequest struct {
 	forReader bool
 	// shared is true if another node may have the volume attached.
 	shared bool
+	// sharingUnknown is true if an earlier driver has attached the volume, and has not said whether it is shared.
+	sharingUnknown bool
 	// isCopy is true if the volume was created from a snapshot, a backup or another volume.
 	isCopy bool
 	mkfs   []string
@@ -67,6 +69,8 @@ func parseStageRequest(r *csi.NodeStageVolumeRequest) (stageRequest, error) {
 
 		encrypted: r.GetPublishContext()[block.PublishEncrypted] == "true",
 		shared:    isShared(r.GetPublishContext(), r.GetVolumeCapability()),
+
+		sharingUnknown: r.GetPublishContext()[block.PublishShared] == "",
 	}
 	if w.kind != "" && !device.KnownType(w.kind) {
 		return w, errorf(codes.InvalidArgument, "%q is not a filesystem type", w.kind)
