@@ -20,6 +20,9 @@ import (
 // calicoVersions are the APIs in which Calico stores its resources. Newer installations may have only the second.
 var calicoVersions = []schema.GroupVersion{{Group: "crd.projectcalico.org", Version: "v1"}, {Group: "projectcalico.org", Version: "v3"}}
 
+// backendVariable selects how Calico connects the nodes: bird, vxlan or none.
+const backendVariable = "CALICO_NETWORKING_BACKEND"
+
 // ipPool has the fields of an IPPool (api/pkg/apis/projectcalico/v3/ippool.go). An empty mode means Never.
 type ipPool struct {
 	metav1.ObjectMeta `json:"metadata"`
@@ -82,7 +85,9 @@ func (r Reader) readCalico(ctx context.Context, a agent) (*Plugin, error) {
 	if err != nil {
 		return nil, err
 	}
-	all = r.poolsWithPods(ctx, all)
+	all = slices.DeleteFunc(all, func(p ipPool) bool { return slices.Equal(p.Spec.AllowedUses, []string{"LoadBalancer"}) })
+	unused, known := r.unusedPools(ctx, all)
+	all = slices.DeleteFunc(all, func(p ipPool) bool { return p.Spec.Disabled && unused[p.Name] })
 	if len(all) == 0 {
 		return nil, errors.New("there is no IPPool for the pods of Calico")
 	}
@@ -100,7 +105,7 @@ func (r Reader) readCalico(ctx context.Context, a agent) (*Plugin, error) {
 		if err != nil {
 			return nil, err
 		}
-		pool.MayBeUnused = one.Spec.Disabled || one.isSelective()
+		pool.Unused, pool.MayBeUnused = unused[one.Name], one.Spec.Disabled || one.isSelective() || !known && len(all) > 1
 		if p.Pools = append(p.Pools, pool); pool.Mode == Tunnel && !pool.Encapsulation.Encrypts() {
 			commands = append(commands, r.setCrossSubnet(ctx, a, one, version, pool)...)
 		}
@@ -115,23 +120,25 @@ func (r Reader) hasHostLocalIPAM(ctx context.Context, a agent) bool {
 	return err == nil && strings.Contains(settings.Data["cni_network_config"], `"host-local"`)
 }
 
-// poolsWithPods omits the pools that are only for load balancers, and disabled pools in which no address is in use.
-func (r Reader) poolsWithPods(ctx context.Context, all []ipPool) []ipPool {
-	all = slices.DeleteFunc(all, func(p ipPool) bool { return slices.Equal(p.Spec.AllowedUses, []string{"LoadBalancer"}) })
-	if !slices.ContainsFunc(all, func(p ipPool) bool { return p.Spec.Disabled }) {
-		return all
+// unusedPools returns the names of the pools in which no address is in use. known is false if that cannot be read. A single
+// enabled pool counts as used.
+func (r Reader) unusedPools(ctx context.Context, all []ipPool) (unused map[string]bool, known bool) {
+	if len(all) == 0 || len(all) == 1 && !all[0].Spec.Disabled {
+		return nil, true
 	}
 	blocks, _, err := listCustom[ipamBlock](ctx, r.Dynamic, "ipamblocks", calicoVersions...)
 	if err != nil || len(blocks) == 0 {
-		return all // a disabled pool may still have pods
+		return nil, err == nil
 	}
-	return slices.DeleteFunc(all, func(p ipPool) bool {
+	unused = map[string]bool{}
+	for _, p := range lists.Pointers(all) {
 		cidr, _ := netip.ParsePrefix(p.Spec.CIDR)
-		return p.Spec.Disabled && !slices.ContainsFunc(blocks, func(b ipamBlock) bool {
+		unused[p.Name] = !slices.ContainsFunc(blocks, func(b ipamBlock) bool {
 			inUse := slices.ContainsFunc(b.Spec.Allocations, func(a *int) bool { return a != nil })
 			return inUse && slices.ContainsFunc(parsePrefixes(b.Spec.CIDR), cidr.Overlaps)
 		})
-	})
+	}
+	return unused, true
 }
 
 func (r Reader) calicoPool(ctx context.Context, a agent, from *ipPool, felix []felixConfiguration) (Pool, error) {
@@ -154,8 +161,11 @@ func (r Reader) calicoPool(ctx context.Context, a agent, from *ipPool, felix []f
 		return Pool{CIDR: cidr.Masked(), Mode: mode, Encapsulation: IPIP}, nil
 	}
 	// Without a tunnel, the routes to other nodes come from BGP or, if it is told to, from Felix.
-	backend, err := r.variable(ctx, a, "CALICO_NETWORKING_BACKEND")
-	if backend == "" || backend == "bird" || slices.ContainsFunc(felix, func(f felixConfiguration) bool { return f.Spec.ProgramClusterRoutes == "Enabled" }) {
+	backend, err := r.variable(ctx, a, backendVariable)
+	felixRoutes := slices.ContainsFunc(felix, func(f felixConfiguration) bool {
+		return f.Spec.ProgramClusterRoutes == "Enabled" || f.Spec.ProgramClusterRoutes == "EnabledNoEncapOnly"
+	})
+	if backend == "" || backend == "bird" || felixRoutes {
 		return Pool{CIDR: cidr.Masked(), Mode: Direct}, err
 	}
 	return Pool{CIDR: cidr.Masked(), Mode: ViaRouter}, err
@@ -177,33 +187,46 @@ func (r Reader) variable(ctx context.Context, a agent, name string) (string, err
 	return settings.Data[found.ValueFrom.ConfigMapKeyRef.Key], nil
 }
 
-// setCrossSubnet returns the commands that change a pool to CrossSubnet. Calico's operator reverts changes to the pools
-// that it manages, so those are changed in its Installation.
+// setCrossSubnet returns the commands that change a pool to CrossSubnet. A pool of Calico's operator is changed in its
+// Installation too. With Calico's API server, the operator reverts a change of the pool alone. Without that server, it
+// does not apply a change of the Installation alone (ippool/pool_controller.go in the operator).
 func (r Reader) setCrossSubnet(ctx context.Context, a agent, from *ipPool, version schema.GroupVersion, pool Pool) []text.Command {
 	protocol := strings.ToLower(string(pool.Encapsulation))
-	if from.Labels["app.kubernetes.io/managed-by"] != "tigera-operator" {
-		commands := []text.Command{text.Commandf("kubectl patch %s %s --type merge -p %s", "ippools."+version.Group, from.Name, `{"spec":{"`+protocol+`Mode":"CrossSubnet"}}`)}
-		if a.Namespace == metav1.NamespaceSystem {
-			variable := "calico_" + protocol + "_mode"
-			if pool.CIDR.Addr().Is6() {
-				variable += "_ipv6"
-			}
-			commands = append(commands, text.Commandf("# with Kubespray, also set %s: CrossSubnet in the inventory", variable))
-		}
-		return commands
+	patch := text.Commandf("kubectl patch %s %s --type merge -p %s", "ippools."+version.Group, from.Name, `{"spec":{"`+protocol+`Mode":"CrossSubnet"}}`)
+	if ofOperator := r.changeInstallation(ctx, a, from, pool); len(ofOperator) > 0 {
+		return append(ofOperator, patch)
 	}
+	if a.Namespace != metav1.NamespaceSystem {
+		return []text.Command{patch}
+	}
+	variable := "calico_" + protocol + "_mode"
+	if pool.CIDR.Addr().Is6() {
+		variable += "_ipv6"
+	}
+	return []text.Command{patch, text.Commandf("# with Kubespray, also set %s: CrossSubnet in the inventory", variable)}
+}
+
+// changeInstallation returns the commands that change a pool to CrossSubnet in the Installation of Calico's operator, or
+// nothing if the operator does not manage the pool.
+func (r Reader) changeInstallation(ctx context.Context, a agent, from *ipPool, pool Pool) []text.Command {
 	encapsulation := string(pool.Encapsulation) + "CrossSubnet"
-	all, _, _ := listCustom[installation](ctx, r.Dynamic, "installations", schema.GroupVersion{Group: "operator.tigera.io", Version: "v1"}) // the comment below needs no read
+	all, _, err := listCustom[installation](ctx, r.Dynamic, "installations", schema.GroupVersion{Group: "operator.tigera.io", Version: "v1"})
 	for _, one := range lists.Pointers(all) {
 		for i, listed := range one.Spec.CalicoNetwork.IPPools {
 			if slices.Contains(parsePrefixes(listed.CIDR), pool.CIDR) {
 				patch := fmt.Sprintf(`[{"op":"add","path":"/spec/calicoNetwork/ipPools/%d/encapsulation","value":%q}]`, i, encapsulation)
 				return []text.Command{
-					text.Commandf("kubectl patch installations.operator.tigera.io %s --type json -p %s", one.Name, patch),
 					"# if Helm or another tool manages the Installation, make the same change there",
+					text.Commandf("kubectl patch installations.operator.tigera.io %s --type json -p %s", one.Name, patch),
 				}
 			}
 		}
 	}
-	return []text.Command{text.Commandf("# in the Installation of the Calico operator, set encapsulation: %s for the pool %s", encapsulation, pool.CIDR)}
+	if from.Labels["app.kubernetes.io/managed-by"] == "tigera-operator" || err != nil && a.Namespace == operatorNamespace {
+		return []text.Command{text.Commandf("# first, in the Installation of the Calico operator, set encapsulation: %s for the pool %s", encapsulation, pool.CIDR)}
+	}
+	return nil
 }
+
+// operatorNamespace is where Calico's operator runs the agents.
+const operatorNamespace = "calico-system"

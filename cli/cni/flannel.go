@@ -64,6 +64,17 @@ func newFlannel(backend string, cidrs []netip.Prefix) (*Plugin, error) {
 	}, nil
 }
 
+// embedsFlannel reports whether the nodes run the flannel that is part of k3s. Its annotations are not enough to tell, because
+// flannel leaves them behind when it is removed.
+func embedsFlannel(nodes []v1.Node) bool {
+	return len(flannelBackends(nodes)) > 0 && !slices.ContainsFunc(lists.Pointers(nodes), func(node *v1.Node) bool {
+		version := node.Status.NodeInfo.KubeletVersion
+		isAnnotated := node.Annotations[flannelPrefix+"backend-type"] != ""
+		return isAnnotated && version != "" && !strings.Contains(version, "k3s") ||
+			strings.Contains(node.Annotations["k3s.io/node-args"], `"--flannel-backend","none"`)
+	})
+}
+
 // embeddedFlannel returns the flannel that is part of another program, as in k3s.
 func embeddedFlannel(nodes []v1.Node) (*Plugin, error) {
 	backends := flannelBackends(nodes)

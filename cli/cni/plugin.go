@@ -61,6 +61,8 @@ type Pool struct {
 	TunnelPort int
 	// MayBeUnused is true if some nodes may have no pods in the pool, because it is disabled or has a selector.
 	MayBeUnused bool
+	// Unused is true if no pod has an address in the pool yet.
+	Unused bool
 }
 
 // Plugin is the network plugin of a cluster. Its name is empty if the cluster has none, as with `underlay node-config`.

@@ -52,6 +52,16 @@ func (r Reader) Read(ctx context.Context, nodes []v1.Node) (*Plugin, error) {
 			agents[name] = agent{set, container}
 		}
 	}
+	if a, found := agents[Calico]; found && (len(agents) > 1 || embedsFlannel(nodes)) {
+		backend, err := r.variable(ctx, a, backendVariable)
+		if err != nil {
+			return nil, err
+		}
+		if backend == "none" { // as in Canal, Calico only enforces policies
+			delete(agents, Calico)
+			running = slices.DeleteFunc(running, func(set *appsv1.DaemonSet) bool { return set == a.DaemonSet })
+		}
+	}
 	switch names := slices.Sorted(maps.Keys(agents)); {
 	case len(names) > 1:
 		return nil, errors.New("the cluster runs " + strings.Join(names, " and "))
@@ -65,7 +75,7 @@ func (r Reader) Read(ctx context.Context, nodes []v1.Node) (*Plugin, error) {
 	if other := lists.Find(running, installsCNIConfig); other != nil {
 		return nil, fmt.Errorf("the settings of the network plugin %s/%s are not known", other.Namespace, other.Name)
 	}
-	if len(flannelBackends(nodes)) > 0 {
+	if embedsFlannel(nodes) {
 		return embeddedFlannel(nodes)
 	}
 	return &Plugin{Pools: []Pool{{Mode: ViaRouter}}}, nil
