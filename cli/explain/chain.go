@@ -35,7 +35,7 @@ type Hop struct {
 	Hop      string `json:"hop"`
 	State    State  `json:"state"`
 	Evidence string `json:"evidence"`
-	// Cause and Fix are set for a hop that is broken or degraded, and for some that are unknown. The lines of Fix are
+	// Cause and Fix are set for a hop that is broken or degraded, and for some that are unknown or not checked. The lines of Fix are
 	// shell commands, and comments that begin with "#".
 	Cause string   `json:"cause"`
 	Fix   []string `json:"fix"`
@@ -44,8 +44,10 @@ type Hop struct {
 	partial bool
 	// independent is true if the hop's fault cannot be the reason why another hop fails.
 	independent bool
-	// lossless is true if the hop's fault causes no packet loss.
+	// lossless is true if the hop's fault is not known to cause packet loss.
 	lossless bool
+	// unconfirmed is true if packets may be lost at the hop, but the APIs do not show that they are.
+	unconfirmed bool
 	// cannotStart is true if the hop says why the controller manager or the CSI driver cannot start. An Overview lists
 	// such hops first.
 	cannotStart bool
@@ -87,7 +89,7 @@ func newChain(kind, name string, hops ...Hop) *Chain {
 	for i := range hops {
 		h := &hops[i]
 		h.Evidence, h.Cause = text.Message(h.Evidence), text.Message(h.Cause)
-		if !h.Faulty() && h.State != Unknown {
+		if !h.Faulty() && h.State != Unknown && !h.unchecked {
 			h.Cause, h.Fix = "", nil
 		}
 		h.Fix = append([]string{}, h.Fix...)
@@ -159,6 +161,16 @@ func unchecked(hop, why string) Hop {
 	return Hop{Hop: hop, State: None, Evidence: "not checked: " + why, unchecked: true}
 }
 
+// uncertain returns an unchecked hop at which packets may be lost. cause says which, and fix how to settle it.
+func uncertain(hop, why, cause string, fix ...text.Command) Hop {
+	h := broken(hop, "not checked: "+why, cause, fix...)
+	h.State, h.unchecked, h.unconfirmed = None, true, true
+	return h
+}
+
+// mayLosePackets reports whether the hop is a result of uncertain.
+func (h *Hop) mayLosePackets() bool { return h.unchecked && h.unconfirmed }
+
 func broken(hop, evidence, cause string, fix ...text.Command) Hop {
 	var merged finding.MergedFix
 	merged.Add(fix)
@@ -202,24 +214,36 @@ func (h Hop) asWarning() Hop {
 	return h.asIndependentFault()
 }
 
-// losslessIf records whether a degraded hop still delivers all packets.
+// asUnconfirmed marks the hop as a fault that is not known to lose packets, but probably does.
+func (h Hop) asUnconfirmed() Hop {
+	h.State, h.lossless, h.unconfirmed = Degraded, true, true
+	return h
+}
+
+// MayBlockAll reports whether the hop is broken, or would be if its unconfirmed fault is real.
+func (h Hop) MayBlockAll() bool { return h.State == Broken || h.unconfirmed && !h.partial }
+
+// losslessIf records whether a faulty hop is not known to lose any packet.
 func (h Hop) losslessIf(all bool) Hop {
 	h.lossless = all
 	return h
 }
 
 // losesPackets reports whether the hop has a fault at which some or all packets are lost.
-func (h *Hop) losesPackets() bool { return h.State == Broken || h.State == Degraded && !h.lossless }
+func (h *Hop) losesPackets() bool { return h.Faulty() && !h.lossless }
 
 // severity returns a number for sorting hops, which is greater for a worse state.
 func (h *Hop) severity() int {
-	if h.unchecked {
+	switch {
+	case h.mayLosePackets():
+		return 2
+	case h.unchecked:
 		return 1
 	}
 	return severities[h.State]
 }
 
-var severities = map[State]int{Waiting: 2, Unknown: 3, Affected: 4, Degraded: 5, Broken: 6}
+var severities = map[State]int{Waiting: 3, Unknown: 4, Affected: 5, Degraded: 6, Broken: 7}
 
 // mergeWorst returns the first hop with the highest severity. It merges in the evidence and the fixes of the other hops that
 // have the same severity and cause.

@@ -10,7 +10,7 @@ import (
 
 func TestHop_RepairsKeepTheirSteps(t *testing.T) {
 	repair := func(command text.Command) []text.Command {
-		return advice.Resets(command, "traffic stops", "manual").Requires("disable").FollowedBy("enable").Lines(advice.Target{Fails: true})
+		return advice.NewRepair("repair it", command, "traffic stops", "manual").Requires("disable").FollowedBy("enable").Lines(advice.Target{Fails: true})
 	}
 	want := slices.Concat(repair("reset a"), repair("reset b"))
 	for name, h := range map[string]Hop{

@@ -40,7 +40,7 @@ type checker struct {
 	baseInput              lazy[*assign.Input]
 	previews               lazy[*snapshot.Future[previews]]
 	// planner is the controller that has performed the dry run. It is nil before the dry run, and if none is possible.
-	planner atomic.Pointer[loadbalancer.Controller]
+	planner atomic.Pointer[loadbalancer.Previewer]
 }
 
 // On returns a copy of the Reader that reads through the given snapshot, so that several calls share their API

@@ -68,7 +68,8 @@ func (f *claimFacts) defaultClassFix() []text.Command {
 	if len(own) != 1 {
 		return []text.Command{"# to choose a default StorageClass, see " + manual}
 	}
-	return advice.ChangesShared(text.Commandf("kubectl annotate storageclass %s storageclass.kubernetes.io/is-default-class=true --overwrite", own[0].Name),
+	return advice.NewRepair("make StorageClass "+own[0].Name+" the default",
+		text.Commandf("kubectl annotate storageclass %s storageclass.kubernetes.io/is-default-class=true --overwrite", own[0].Name),
 		"every PVC of the cluster that names no StorageClass gets this one", manual).Lines(f.target())
 }
 
@@ -270,7 +271,8 @@ func (f *claimFacts) volumeHop() Hop {
 // so it does not depend on the claim's pods. The driver removes a failed attachment itself, or says what prevents that.
 func resetFix(v *block.Volume) []text.Command {
 	failedAttachment := v.Status == block.StatusErrorAttaching || v.Status == block.StatusErrorDetaching
-	return advice.Resets(text.Commandf("openstack volume set --state %s %s", v.IdleStatus(), v.ID), "pods can use the volume even if its data is damaged", block.ManualReset).
+	return advice.NewRepair("have an administrator inspect volume "+v.ID+", and reset its status to "+string(v.IdleStatus()),
+		text.Commandf("openstack volume set --state %s %s", v.IdleStatus(), v.ID), "pods can use the volume even if its data is damaged", block.ManualReset).
 		Requires("# an administrator can run this after inspecting the volume:").Lines(advice.Target{Fails: true, RepairedAutomatically: failedAttachment})
 }
 

@@ -56,7 +56,8 @@ func (f *claimFacts) orphanFix(attachmentID string) []text.Command {
 	request, target := f.attachment.Value, f.target()
 	driverRuns := len(f.driverHops) > 0 && f.driverHops[0].State == OK
 	target.RepairedAutomatically = driverRuns && (request == nil || request.Status.AttachError == nil)
-	return advice.Deletes(text.Commandf("openstack --os-volume-api-version 3.44 volume attachment delete %s", attachmentID),
+	return advice.NewRepair("delete attachment "+attachmentID+" in Cinder",
+		text.Commandf("openstack --os-volume-api-version 3.44 volume attachment delete %s", attachmentID),
 		"Cinder forgets the attachment, which Nova no longer has", block.ManualMultiAttach).
 		Requires("# log in with a password first, because Cinder rejects this request from an application credential:").Lines(target)
 }
@@ -77,7 +78,8 @@ func (f *claimFacts) detachedHop() Hop {
 	var fix []text.Command
 	for _, p := range lists.Pointers(f.pods.Value) {
 		if p.Spec.NodeName == a.Spec.NodeName {
-			fix = append(fix, advice.Restarts(text.Commandf("kubectl -n %s delete pod %s", f.namespace, p.Name),
+			fix = append(fix, advice.NewRepair("delete pod "+p.Name+" if its node no longer has the disk",
+				text.Commandf("kubectl -n %s delete pod %s", f.namespace, p.Name),
 				"the pod stops, and is created again only if it has a controller", block.ManualNoDevice).
 				Requires("# if the node of the pod no longer has the disk:").Lines(f.target())...)
 		}
@@ -104,7 +106,8 @@ func (f *claimFacts) attachedElsewhereHop(serverID, evidence string) Hop {
 				list, text.Commandf("kubectl get pods --all-namespaces --field-selector spec.nodeName=%s", holder.Name))
 		}
 	}
-	detach := advice.Detaches(text.Commandf("openstack server remove volume %s %s", serverID, id), "whatever still uses the volume on that server loses its disk", block.ManualMultiAttach).
+	detach := advice.NewRepair("unmount volume "+id+" on server "+serverID+", and then detach it",
+		text.Commandf("openstack server remove volume %s %s", serverID, id), "whatever still uses the volume on that server loses its disk", block.ManualMultiAttach).
 		Requires("# first stop what uses the volume on that server, and unmount it there")
 	return broken(hopAttachment, evidence, cause, append([]text.Command{list}, detach.Lines(f.target())...)...)
 }

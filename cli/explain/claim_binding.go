@@ -53,7 +53,8 @@ func (f *claimFacts) rebind(former *v1.ObjectReference) advice.Repair {
 		ref["name"] = &f.name
 	}
 	patch, _ := json.Marshal(ref) // strings always marshal
-	return advice.Resets(text.Commandf("kubectl patch pv %s -p %s", f.pv.Value.Name, `{"spec":{"claimRef":`+string(patch)+`}}`),
+	return advice.NewRepair("point the claimRef of PersistentVolume "+f.pv.Value.Name+" to this PVC",
+		text.Commandf("kubectl patch pv %s -p %s", f.pv.Value.Name, `{"spec":{"claimRef":`+string(patch)+`}}`),
 		"the pods of this PVC can read and change the data of the deleted PVC "+former.Namespace+"/"+former.Name, "docs/how-to/use-volumes.md#reuse-a-released-persistentvolume")
 }
 
@@ -69,7 +70,8 @@ func (f *claimFacts) deletionHop() Hop {
 		return waiting(hopClaim, evidence+"; its volume is retained")
 	}
 	// The repair changes only the reclaim policy, which is about to lose the data, and affects no pod.
-	retain := advice.Resets(text.Commandf("kubectl patch pv %s -p %s", pv.Name, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`),
+	retain := advice.NewRepair("set the reclaim policy of PersistentVolume "+pv.Name+" to Retain",
+		text.Commandf("kubectl patch pv %s -p %s", pv.Name, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`),
 		"the volume uses quota until you delete it", "docs/how-to/use-volumes.md#retain-a-volume").Requires("# to keep the volume for a new PVC:")
 	return broken(hopClaim, evidence, "The PVC was deleted, which cannot be undone. When its last pod terminates, the volume and its data are deleted too.",
 		retain.Lines(advice.Target{Fails: true})...).asWarning()

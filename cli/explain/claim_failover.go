@@ -19,7 +19,8 @@ func (f *claimFacts) outOfServiceFix(node, status string) []text.Command {
 	}
 	target := f.target()
 	target.RepairedAutomatically = status == "SHUTOFF" && f.controller.failsOver()
-	return advice.Detaches(text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute --overwrite", node),
+	return advice.NewRepair("give node "+node+" the out-of-service taint if its server should stay off",
+		text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute --overwrite", node),
 		"all pods of the node are deleted, and it gets no new ones until you remove the taint", manual).
 		Requires("# only if the server should stay off:").Lines(target)
 }

@@ -154,7 +154,7 @@ func TestService_LeavingNodeWaits(t *testing.T) {
 		kubetest.Update(t, w.kube.CoreV1().Nodes(), "worker-1", func(n *v1.Node) { n.Labels[v1.LabelNodeExcludeBalancers] = "" })
 		w.serve(kubetest.Get(t, w.kube.CoreV1().Services("shop"), "web"))
 		chain, err := w.reader().Service(t.Context(), "shop", "web")
-		w.check(chain, err, want{cause: "for 45 seconds"})
+		w.check(chain, err, want{cause: "remove security group"})
 
 		time.Sleep(time.Minute)
 		w.warn("shop", "Service", "web", "SyncLoadBalancerFailed", "Neutron refuses")

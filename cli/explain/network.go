@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/cli/cni"
 	"underlay/cli/snapshot"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
@@ -30,8 +31,8 @@ type network struct {
 	// noGroups is true if Neutron has no security groups, and so filters no traffic.
 	noGroups bool
 	// tunnelOff is true if the network plugin routes between the nodes, and is known to do so without a tunnel.
-	// tunnelBetweenSubnets is true if it does so only within a subnet.
-	tunnelOff, tunnelBetweenSubnets bool
+	// tunnelBetweenSubnets is true if it does so only within a subnet. tunnelOn is true if all pods are known to use a tunnel.
+	tunnelOff, tunnelBetweenSubnets, tunnelOn bool
 	// disabledPorts and disabledNetworks have the IDs of the ports and networks whose admin state is down.
 	disabledPorts, disabledNetworks result[sets.Set[string]]
 	routeFix                        RouteCommands
@@ -60,7 +61,6 @@ type network struct {
 	userGroups    []*neutron.SecurityGroup
 	someStateless bool
 
-	ownAddresses lazy[*neutron.Inside]
 	tables       snapshot.Memo[*neutron.RouterState, *neutron.RouteTable]
 	routedPools  snapshot.Memo[*neutron.RouterState, map[neutron.PodCIDRPool][]netip.Prefix]
 	backendOf    snapshot.Memo[string, neutron.Backend]
@@ -96,14 +96,25 @@ func (s *checker) network(ctx context.Context) *network {
 			func() { n.routeFix = s.routeCommands(ctx) },
 		)
 		if s.Config.Route.AddressPairsOnly {
-			plugin := s.plugin(ctx).Value
-			n.tunnelOff = plugin != nil && plugin.Name != "" && plugin.TunnelPool() == nil && plugin.NotApplied == ""
-			n.tunnelBetweenSubnets = n.tunnelOff && crossSubnetPool(plugin) != nil
+			n.noteTunnel(s.plugin(ctx).Value)
 		}
 		n.noGroups = n.groups.Err == nil && s.Cloud.LacksSecurityGroups()
 		n.index(nodes, func(node *v1.Node) []*neutron.Port { return s.snapshot.NodePorts(ctx, node, s.Config.Route) })
 		return n
 	})
+}
+
+// noteTunnel records what the settings of the network plugin, which may be nil, show about its tunnel.
+func (n *network) noteTunnel(plugin *cni.Plugin) {
+	if plugin == nil || plugin.Name == "" || plugin.NotApplied != "" {
+		return
+	}
+	modes := sets.New[cni.Mode]()
+	for _, pool := range lists.Filter(plugin.Pools, func(pool cni.Pool) bool { return !pool.Unused }) {
+		modes.Insert(pool.Mode)
+	}
+	n.tunnelOn, n.tunnelOff = modes.Equal(sets.New(cni.Tunnel)), !modes.Has(cni.Tunnel)
+	n.tunnelBetweenSubnets = modes.Equal(sets.New(cni.CrossSubnet))
 }
 
 func asSet(ids result[[]string]) result[sets.Set[string]] {

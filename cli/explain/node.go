@@ -32,7 +32,7 @@ const (
 )
 
 // chain checks every hop, and appends others, which the caller has checked. It is a pure function.
-func (f *nodeFacts) chain(controller Hop, others []Hop, strayPods []podAddress) *Chain {
+func (f *nodeFacts) chain(controller Hop, others []Hop, strayPods []podAddress, drained bool) *Chain {
 	if f.inOtherCloud() {
 		return newChain(KindNode, f.node.Name, f.kubeletHop(), f.serverHop())
 	}
@@ -45,6 +45,7 @@ func (f *nodeFacts) chain(controller Hop, others []Hop, strayPods []podAddress) 
 		kubelet, f.serverHop(), f.addressesHop(), f.portHop(), f.cachedRouterHop(), f.routeHop(cidrs), f.pairsHop(cidrs),
 		f.cachedGroupsHop(), f.networkHop(), f.quotaHop(), controller,
 	}
+	f.allowForUpkeep(hops, drained)
 	hops = append(hops, others...)
 	if len(strayPods) > 0 {
 		hops = append(hops, f.podAddressesHop(strayPods))
@@ -116,7 +117,8 @@ func (f *nodeFacts) kubeletHop() Hop {
 			why = strings.TrimSuffix(why, ".") + "." + note
 		}
 		return affected(hopKubelet, "the node is not Ready", "Kubernetes reports: "+why,
-			text.Commandf("kubectl describe node %s", name), f.consoleLogCommand(), "# on the node: journalctl -u kubelet --since -15min")
+			text.Commandf("kubectl describe node %s", name), f.consoleLogCommand(), "# on the node: journalctl -u kubelet --since -15min").
+			losslessIf(true) // the other hops show whether the node is known to lose packets
 	}
 	if f.node.Spec.ProviderID == "" {
 		return broken(hopKubelet, "the node is Ready, but has no provider ID",
@@ -195,7 +197,8 @@ func (f *nodeFacts) startServerFix(s *instances.Server) []text.Command {
 	case "SHELVED", "SHELVED_OFFLOADED":
 		command = "openstack server unshelve %s"
 	case "RESCUE":
-		return advice.Restarts(text.Commandf("openstack server unrescue %s", s.ID), "the rescue system stops, with any work that is in progress there", instances.ManualServerOrPort).
+		return advice.NewRepair("end the rescue mode of server "+s.ID,
+			text.Commandf("openstack server unrescue %s", s.ID), "the rescue system stops, with any work that is in progress there", instances.ManualServerOrPort).
 			Lines(f.repairTarget(nodeUnreachable))
 	}
 	return []text.Command{text.Commandf(command, s.ID)}
@@ -277,7 +280,8 @@ func (f *nodeFacts) checkPort(s *instances.Server, port *neutron.Port) Hop {
 		return affected(hopPort, "port "+port.ID+" is DOWN", "")
 	case !port.Active:
 		return broken(hopPort, "port "+port.ID+" is DOWN", "The network agent on the server's host has not connected the port. Only the ports of bare-metal servers can work while they are DOWN.",
-			advice.Restarts(text.Commandf("openstack server reboot --hard %s", s.ID), "the server and its pods restart without a clean shutdown", instances.ManualServerOrPort).
+			advice.NewRepair("drain node "+f.node.Name+" and reboot its server, if it cannot reach other nodes",
+				text.Commandf("openstack server reboot --hard %s", s.ID), "the server and its pods restart without a clean shutdown", instances.ManualServerOrPort).
 				Lines(f.repairTarget(nodeUnreachable))...)
 	}
 	return ok(hopPort, port.ID)

@@ -120,13 +120,18 @@ func (n *network) nodeSubnetIn(cidr netip.Prefix) (subnet netip.Prefix, found bo
 	return subnet, found
 }
 
-// pluginRuleHop downgrades a hop about blocked traffic to a warning, if that traffic may be inside a tunnel. All
-// such hops get the same cause, so that they are merged into one finding with the commands for every missing rule.
+// pluginRuleHop adapts a hop about closed traffic to the network plugin. It is OK if that traffic is known to travel in a
+// tunnel, and a warning if it may. All faults get the same cause, so that they are merged into one finding with the
+// commands for every missing rule.
 func (n *network) pluginRuleHop(self, other *peer, refusal Hop) Hop {
-	if !refusal.Faulty() || refusal.Cause == causeNoGroup {
+	switch {
+	case refusal.Cause == causeNoGroup:
 		return refusal
-	}
-	if n.tunnelOff && (!n.tunnelBetweenSubnets || self.subnet == other.subnet) {
+	case n.tunnelOn, n.tunnelBetweenSubnets && self.subnet != other.subnet:
+		return ok(hopGroups)
+	case !refusal.Faulty():
+		return refusal
+	case n.tunnelOff:
 		refusal.Cause = causeRulesWithoutTunnel
 		return refusal.degradedIf(true)
 	}

@@ -213,6 +213,7 @@ func TestOwnIPAM_NodeThatWaits(t *testing.T) {
 		w.changeNode(func(n *v1.Node) {
 			n.Status.Conditions[len(n.Status.Conditions)-1] = v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionTrue, Reason: "NoRouteCreated"}
 		})
+		time.Sleep(10 * time.Minute)
 		chain, err := w.reader().Node(t.Context(), "worker-0")
 		w.check(chain, err, want{hop: "NetworkUnavailable", fix: "#networkunavailable"})
 		w.setPairs()

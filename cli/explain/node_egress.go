@@ -33,5 +33,5 @@ func (f *nodeFacts) egressHop() Hop {
 	}
 	return broken(hopEgress, evidence,
 		"With enable_snat=false, packets leave the router with the private addresses of nodes and pods. Replies are lost unless the cloud routes their subnet.",
-		seeManual(manualEgress)).asIndependentFault()
+		seeManual(manualEgress)).asWarning()
 }

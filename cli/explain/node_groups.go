@@ -101,19 +101,22 @@ func (f *nodeFacts) firstBlockedPeers(self *peer) []*peer {
 }
 
 // blockedFlowHops returns a hop for each kind of traffic between two nodes that the port of self is not known to allow.
-func (f *nodeFacts) blockedFlowHops(self, other *peer) []Hop {
-	hops := []Hop{f.nodeToNode(self, other, neutron.Ingress), f.nodeToNode(self, other, neutron.Egress)}
-	for _, cidr := range f.podPrefixes(other.node) {
-		if !f.config.Route.Present || !sameFamily(cidr, self.address) {
-			continue
-		}
-		pods := []Hop{f.podsToNode(self, other, cidr, neutron.Ingress), f.podsToNode(self, other, cidr, neutron.Egress)}
-		if f.usesClusterCIDR(other.node) {
-			pods = lists.Map(pods, func(h Hop) Hop { return f.pluginRuleHop(self, other, h) })
-		}
-		hops = append(hops, pods...)
+func (f *nodeFacts) blockedFlowHops(self, other *peer) (hops []Hop) {
+	var pods []netip.Prefix
+	if f.config.Route.Present {
+		pods = lists.Filter(f.podPrefixes(other.node), func(cidr netip.Prefix) bool { return sameFamily(cidr, self.address) })
 	}
-	return slices.DeleteFunc(hops, func(h Hop) bool { return h.Hop == "" })
+	for _, flow := range f.filters[self.port.ID].CheckPeer(f.asPeer(other, pods...)) {
+		if h := f.peerFlowHop(self, other, flow); h.State != OK {
+			hops = append(hops, h)
+		}
+	}
+	return hops
+}
+
+// asPeer returns a node's address, with ranges of its pods, as the security groups of other nodes see it.
+func (n *network) asPeer(p *peer, pods ...netip.Prefix) neutron.Peer {
+	return neutron.Peer{Address: p.address, Pods: pods, Groups: p.port.SecurityGroupIDs, Backend: n.backend(p.port)}
 }
 
 func (f *nodeFacts) clusterTrafficHop(self *peer) Hop {
@@ -140,25 +143,24 @@ func (f *nodeFacts) clusterTrafficHop(self *peer) Hop {
 // nodes.
 const maxBlockedFlows = 8
 
-// nodeToNode checks the traffic between two nodes at the port of self. It returns the zero Hop if the traffic is
-// allowed.
-func (f *nodeFacts) nodeToNode(self, other *peer, direction string) Hop {
-	own := f.filters[self.port.ID]
-	between := neutron.Flow{Direction: direction, Remote: other.address, RemoteGroups: other.port.SecurityGroupIDs}
-	v, failed, _ := own.CheckAll(between)
-	if v == neutron.Admitted {
-		return Hop{}
+// peerFlowHop returns the hop for a flow with another node or its pods that the port of self is not known to allow. The
+// hop is OK if the flow travels in a tunnel.
+func (f *nodeFacts) peerFlowHop(self, other *peer, flow neutron.PeerFlow) Hop {
+	if flow.OfPods {
+		h := f.closedFlowHop(hopGroups, self, flow, f.podRange(flow.Remote)).degradedIf(flow.Partial)
+		if f.usesClusterCIDR(other.node) {
+			return f.pluginRuleHop(self, other, h)
+		}
+		return h
 	}
-	mayTunnel := !f.usesRouter() && own.MayTunnel(between)
-	switch {
-	case v == neutron.Unseen:
-		return unchecked(hopGroups, unseenGroups)
+	h := f.closedFlowHop(hopGroups, self, flow, other.subnet)
+	switch mayTunnel := !f.usesRouter() && f.filters[self.port.ID].MayTunnel(flow.Flow); {
 	case mayTunnel && f.sendsFromClusterCIDR(other):
-		return f.pluginRuleHop(self, other, f.blockedFlowHop(hopGroups, self, failed, other.subnet, causeNodesIn))
+		return f.pluginRuleHop(self, other, h)
 	case mayTunnel:
 		return unchecked(hopGroups, "only some ports are open between the nodes, and the ports that the network plugin needs are unknown")
 	}
-	return f.blockedFlowHop(hopGroups, self, failed, other.subnet, causeNodesIn).degradedIf(f.usesRouter() && !f.lacksUserGroups[self.port.ID])
+	return h.degradedIf(f.usesRouter() && !f.lacksUserGroups[self.port.ID])
 }
 
 // sendsFromClusterCIDR reports whether a node is set up to send from any address of the cluster CIDRs, without a tunnel.
@@ -166,33 +168,41 @@ func (f *nodeFacts) sendsFromClusterCIDR(p *peer) bool {
 	return f.usesClusterCIDR(p.node) || f.config.Route.AddressPairsOnly && f.hasClusterPair(p.port)
 }
 
-// podsToNode is like nodeToNode for the pods of the other node.
-func (f *nodeFacts) podsToNode(self, other *peer, cidr netip.Prefix, direction string) Hop {
-	backend := f.backend(self.port)
-	check := f.filters[self.port.ID].CheckPods(neutron.Flow{Direction: direction, Remote: cidr}, other.port, backend)
-	switch {
-	case check.Verdict == neutron.Admitted:
-		return Hop{}
-	case check.Verdict == neutron.Unseen:
-		return unchecked(hopGroups, unseenGroups)
-	case check.RemoteGroupOnly:
-		return f.blockedFlowHop(hopGroups, self, check.Failed, f.podRange(cidr), causeRemoteGroup).degradedIf(backend != neutron.OVN || check.OneProtocolPasses)
+// closedFlowHop returns the hop for a flow within the cluster that a node's port blocks, or may block. source is the CIDR of
+// the rule that the fix adds.
+func (n *network) closedFlowHop(hop string, at *peer, f neutron.PeerFlow, source netip.Prefix) Hop {
+	traffic, fix := f.String()+" from "+source.String(), n.allowFlowFix(at.port, f.Flow, source)
+	if f.Direction == neutron.Egress {
+		traffic = f.String() + " to " + source.String()
 	}
-	return f.blockedFlowHop(hopGroups, self, check.Failed, f.podRange(cidr), causePodsIn).degradedIf(check.OneProtocolPasses || check.Verdict == neutron.Partly)
+	switch {
+	case f.Passage == neutron.Unknown:
+		return uncertain(hop, "no rule is known to allow "+traffic, causeOfUnknown(f), append(fix, verifyCommand)...)
+	case n.lacksUserGroups[at.port.ID]:
+		return broken(hop, "port "+at.port.ID+" has no security group for cluster traffic", causeNoGroup, fix...)
+	}
+	return broken(hop, "no rule allows "+traffic, causeOfBlocked(f), fix...)
 }
 
-// blockedFlowHop returns the hop for a node's port that blocks a flow within the cluster. source is the CIDR of the rule that
-// the fix adds.
-func (n *network) blockedFlowHop(hop string, at *peer, f neutron.Flow, source netip.Prefix, cause string) Hop {
-	evidence := "no rule allows " + f.String() + " from " + source.String()
-	if f.Direction == neutron.Egress {
-		evidence = "no rule allows " + f.String() + " to " + source.String()
-		if cause != causeRemoteGroup {
-			cause = causeOut
-		}
+func causeOfBlocked(f neutron.PeerFlow) string {
+	switch {
+	case f.RemoteGroupOnly:
+		return causeRemoteGroup
+	case f.Direction == neutron.Egress:
+		return causeOut
+	case f.OfPods:
+		return causePodsIn
 	}
-	if n.lacksUserGroups[at.port.ID] {
-		evidence, cause = "port "+at.port.ID+" has no security group for cluster traffic", causeNoGroup
-	}
-	return broken(hop, evidence, cause, n.allowFlowFix(at.port, f, source)...)
+	return causeNodesIn
 }
+
+func causeOfUnknown(f neutron.PeerFlow) string {
+	if f.RemoteGroupOnly {
+		return "Traffic between the pods of different nodes is lost if the cloud uses OVN, which these credentials cannot see. " +
+			"Only a rule with a remote group allows it, and OVN does not match pod addresses with such a rule. " + adviceForUnknown
+	}
+	return "Traffic between the nodes or their pods may be lost. " +
+		"Only another project's security group, an address group or a rule with protocol 0 could allow it. " + adviceForUnknown
+}
+
+const adviceForUnknown = "To be sure, add the rule, which is harmless, or test with real traffic."

@@ -116,8 +116,7 @@ func (f *nodeFacts) passesWithoutRoute(address netip.Prefix) bool {
 	if !f.outsideClusterCIDRs(address) || filter == nil {
 		return true
 	}
-	verdict := filter.CheckPods(neutron.Flow{Direction: neutron.Ingress, Remote: address}, port, f.backend(port)).Verdict
-	return verdict == neutron.Admitted
+	return filter.CheckConnections(neutron.Flow{Direction: neutron.Ingress, Remote: address}, f.asPeer(&peer{port: port})).Passage == neutron.Open
 }
 
 // podAddressesHop reports pods with unexpected addresses. That is only a warning, because a network plugin with a
@@ -133,8 +132,7 @@ func (f *nodeFacts) podAddressesHop(strays []podAddress) Hop {
 	}
 	return broken(hopPodAddresses, "these addresses are outside the pod CIDR "+outside,
 		"Routes and allowed address pairs cover only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
-			"Either the network plugin assigns its own addresses, or the pods or the CNI configuration date from before the node registered again, "+
-			"or the node has the CNI configuration of another package, such as podman.",
+			"Either the network plugin assigns its own addresses, or the node's CNI configuration is outdated or belongs to another package.",
 		"# if the plugin assigns its own addresses: run the controller manager with --allow-cluster-cidr",
 		"# for routes on the router, Cilium needs ipam.mode=kubernetes, and Calico needs HostLocal IPAM: docs/how-to/keep-your-cni-plugin.md",
 		"# for the other causes, see "+text.Command(manualPodAddresses)).asWarning()

@@ -73,17 +73,19 @@ func (s *checker) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 	var controller Hop
 	var edit []Hop
 	var pods []podAddress
+	var drained bool
 	snapshot.Together(
 		func() { f = s.node(ctx, node, false) },
 		func() { controller = s.controllerHop(ctx) },
 		func() { edit = s.configHops(ctx) },
 		func() { pods = s.podAddresses(ctx, node) },
+		func() { drained = s.isDrained(ctx, node) },
 	)
 	warnings := recentWarnings(withoutResolved(f.events.Value, f.reachedState), s.now)
 	if s.checksAll && s.RoutesDropped != "" { // an Overview reports this once for the whole cluster
 		warnings = lists.Filter(warnings, func(w Warning) bool { return w.Reason != "PodRoutesOff" })
 	}
-	return f.chain(controller, slices.Concat(edit, s.volumeZoneHops(ctx, f)), f.strayPods(pods)).addWarnings(warnings, f.warnings.Err)
+	return f.chain(controller, slices.Concat(edit, s.volumeZoneHops(ctx, f)), f.strayPods(pods), drained).addWarnings(warnings, f.warnings.Err)
 }
 
 // node reads the data for checking a node. many is true if other nodes will be read too, so that listing all servers is

@@ -54,9 +54,9 @@ func TestNodeRepair_WithheldUnlessNodeFails(t *testing.T) {
 				n.Labels["node-role.kubernetes.io/control-plane"] = ""
 			})
 		}},
-		"a Ready node whose port is DOWN":           {says: "would restart something", damage: func(w *cluster) { w.cloud.SetPortStatus(w.servers[0].PortIDs[0], "DOWN") }},
+		"a Ready node whose port is DOWN":           {says: "drain node worker-0 and reboot its server", damage: func(w *cluster) { w.cloud.SetPortStatus(w.servers[0].PortIDs[0], "DOWN") }},
 		"a physical gateway":                        {says: "#a-subnet-diverts-traffic", damage: (*cluster).usePhysicalGateway},
-		"a wrong route that the controller repairs": {says: "would change what others share", damage: (*cluster).misroute},
+		"a wrong route that the controller repairs": {says: "remove the route for 10.244.0.0/24 through 192.168.11.200", damage: (*cluster).misroute},
 	} {
 		inCluster(t, name, func(t *testing.T, w *cluster) {
 			tt.damage(w)

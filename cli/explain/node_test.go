@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -192,10 +193,14 @@ func TestNode_EveryHop(t *testing.T) {
 			w.edit("subnet", w.cloud.Nodes.SubnetIDs[0], "host_routes", []map[string]string{{"destination": "10.0.0.0/8", "nexthop": "192.168.11.200"}})
 		}, want{"route", "host route", "#a-subnet-diverts"}},
 
-		"the port has no group":           {func(w *cluster) { w.setGroups(0) }, want{"security groups", "no security group", "openstack port set --security-group "}},
-		"another port has no group":       {func(w *cluster) { w.setGroups(1) }, want{}},
-		"no port has a group":             {func(w *cluster) { w.setGroups(0); w.setGroups(1) }, want{"security groups", "no security group", "security group create blue-nodes"}},
-		"only a remote group allows pods": {func(w *cluster) { w.revoke(forPods) }, want{"security groups", "remote group", "--protocol any --remote-ip 10.244.0.0/23 "}},
+		"the port has no group":                {func(w *cluster) { w.setGroups(0) }, want{"security groups", "no security group", "openstack port set --security-group "}},
+		"another port has no group":            {func(w *cluster) { w.setGroups(1) }, want{}},
+		"no port has a group":                  {func(w *cluster) { w.setGroups(0); w.setGroups(1) }, want{"security groups", "no security group", "security group create blue-nodes"}},
+		"a remote group on an unknown backend": {func(w *cluster) { w.revoke(forPods) }, want{cause: "--protocol any --remote-ip 10.244.0.0/23 "}},
+		"a remote group on OVN": {func(w *cluster) {
+			w.revoke(forPods)
+			w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID, DeviceID: "ovnmeta-1", DeviceOwner: "network:distributed"})
+		}, want{"security groups", "remote group", "--protocol any --remote-ip 10.244.0.0/23 "}},
 		"a remote group on Neutron's agents": {func(w *cluster) {
 			w.revoke(forPods)
 			w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID, DeviceID: "dhcp-1", DeviceOwner: "network:dhcp"})
@@ -244,6 +249,7 @@ func TestNode_EveryHop(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newCluster(t, 2)
 				tt.damage(w)
+				time.Sleep(10 * time.Minute) // the nodes are no longer new
 				chain, err := w.reader().Node(t.Context(), "worker-0")
 				w.check(chain, err, tt.want)
 			})

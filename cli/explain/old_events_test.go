@@ -67,7 +67,7 @@ func TestOldEvent_IsNotTheCause(t *testing.T) {
 			warnService(w, "NoMembers", time.Minute)
 			w.create(node(w.cloud.Boot("worker-2")))
 			return ofService(w)
-		}, want{"members", "out of date", ""}},
+		}, want{cause: "worker-2 will be added"}},
 		"the Service has been deleted since": {func(w *cluster) (*explain.Chain, error) {
 			warnService(w, "SyncLoadBalancerFailed", time.Minute)
 			w.change("web", func(s *v1.Service) { s.Finalizers = []string{"service.kubernetes.io/load-balancer-cleanup"} })
@@ -88,7 +88,7 @@ func TestOldEvent_IsNotTheCause(t *testing.T) {
 	} {
 		inCluster(t, name, func(t *testing.T, w *cluster) {
 			chain, err := tt.explain(w)
-			if w.check(chain, err, tt.want); strings.Contains(chain.BrokenHop().Cause, old) {
+			if w.check(chain, err, tt.want); chain.Broken != "" && strings.Contains(chain.BrokenHop().Cause, old) {
 				t.Errorf("got %s", show(chain))
 			}
 		})

@@ -84,7 +84,6 @@ func (s *checker) dryRun(ctx context.Context, service *v1.Service) (previews, er
 	var unreadSecrets sync.Map // the error, by namespace
 	options := loadbalancer.OptionsFor(s.Config, loadbalancer.Environment{
 		ClusterName: s.ClusterName, ClusterCIDRs: s.ClusterCIDRs, RoutesOn: s.Config.Route.Present && s.RoutesDropped == "",
-		Certificates: dryRunCloud{s.Cloud, s.snapshot},
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 			secret, err := secrets.Get(ctx, s.Kubernetes, namespace, name)
 			if err != nil {
@@ -96,7 +95,7 @@ func (s *checker) dryRun(ctx context.Context, service *v1.Service) (previews, er
 			all := s.snapshot.Endpoints(ctx, service)
 			return all.Value, all.Err
 		},
-	}).ForPreview(s.Kubernetes)
+	})
 	uid := func(ctx context.Context) (string, error) {
 		found := s.snapshot.ClusterUID(ctx)
 		return found.Value, found.Err
@@ -105,9 +104,13 @@ func (s *checker) dryRun(ctx context.Context, service *v1.Service) (previews, er
 	if s.checksAll {
 		wanted = lists.Filter(services, func(one *v1.Service) bool { return s.namespace == metav1.NamespaceAll || one.Namespace == s.namespace })
 	}
-	controller := loadbalancer.New(narrowedCloud{dryRunCloud{s.Cloud, s.snapshot}, balancers}, s.Kubernetes, uid, func() []*v1.Node { return listed }, func() []*v1.Service { return services }, options)
-	planned, err := controller.PlanOnce(ctx, wanted)
-	s.planner.Store(controller)
+	cached := newDryRunCloud(s.Cloud, s.snapshot)
+	previewer := loadbalancer.NewPreviewer(loadbalancer.PreviewSources{
+		Cloud: narrowedCloud{cached, balancers}, Certificates: cached, Kubernetes: s.Kubernetes,
+		ReadUID: uid, Nodes: func() []*v1.Node { return listed }, Services: func() []*v1.Service { return services },
+	}, options)
+	planned, err := previewer.PlanOnce(ctx, wanted)
+	s.planner.Store(previewer)
 	all := previews{}
 	for _, p := range planned {
 		one := result[loadbalancer.Preview]{Value: p}
@@ -193,8 +196,8 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		return ok(hopPlan, "another controller manages the load balancer; underlay migrate shows what Underlay would change")
 	case p.Err != nil:
 		h = broken(hopPlan, "changes to the Service are not being applied", "The Service's configuration cannot be applied: "+cloud.Text(p.Err), f.describeCommand(), correctManifest)
-	case f.onlyRemovesGroup(steps):
-		return waiting(hopPlan, "a removed member keeps the security group for 45 seconds, so that open connections can finish")
+	case len(steps) > 0 && !slices.ContainsFunc(steps, changesMoreThanMembers) && f.controllerWorks() && first(path, (*Hop).Faulty) == nil:
+		return waiting(hopPlan, "the members are being updated: "+describeSteps(steps))
 	case p.Repair != "" && len(steps) > 0 && f.isProvisioning():
 		return waiting(hopPlan, p.Repair)
 	case p.Repair != "" && len(steps) > 0:
@@ -237,7 +240,7 @@ func (f *serviceFacts) driftHop(steps []step.Step) Hop {
 func planFinding(h Hop, path []Hop, refused bool) Hop {
 	tellsTheSame := func(other *Hop) bool {
 		if other.State != Affected {
-			return other.Faulty() && (!refused || other.State == Broken)
+			return other.Faulty() && (!refused || other.State == Broken || other.Hop == hopBalancer)
 		}
 		refusedAddress := refused && other.Hop == hopAddress && other.Cause != "" // that hop quotes the event about the same error
 		return refusedAddress || other.Cause == h.Cause
@@ -260,15 +263,33 @@ func (f *serviceFacts) isProvisioning() bool {
 	return ready != nil && ready.Reason == "Provisioning" && !f.controllerHop.Faulty()
 }
 
-// onlyRemovesGroup reports whether the only pending steps remove the Service's security group from ports. A working
-// controller manager delays these steps on purpose.
-func (f *serviceFacts) onlyRemovesGroup(steps []step.Step) bool {
-	other := slices.ContainsFunc(steps, func(s step.Step) bool {
-		set, ok := s.(plan.SetPortGroups)
-		return !ok || set.Add != nil
-	})
-	managerWorks := !f.controllerHop.Faulty() && len(f.configHops) == 0 && !f.syncFails()
-	return len(steps) > 0 && !other && managerWorks
+// changesMoreThanMembers reports whether a step does more than update the members, or the security groups of their ports.
+// Such updates follow every change of a node or pod, and the controller manager delays some of them on purpose.
+func changesMoreThanMembers(s step.Step) bool {
+	switch s.(type) {
+	case plan.SetMembers, plan.SetPortGroups:
+		return false
+	default:
+		return true
+	}
+}
+
+// controllerWorks reports whether the controller manager can be expected to apply the pending changes within a minute.
+func (f *serviceFacts) controllerWorks() bool {
+	problem, _ := f.controllerProblem(memberFailures...)
+	return problem == "" && !f.syncFails()
+}
+
+// notPlannedHop returns the hop for a check that needs a result of the dry run, if there is none. subject is what is not known.
+func (f *serviceFacts) notPlannedHop(hop, subject string) Hop {
+	why := "the dry run has failed"
+	switch {
+	case errors.Is(f.preview.Err, errConfigAssumed):
+		why = errConfigAssumed.Error()
+	case f.preview.Value.InvalidErr != nil:
+		why = "the Service has invalid settings"
+	}
+	return unchecked(hop, subject+", because "+why)
 }
 
 func describeSteps(steps []step.Step) string {

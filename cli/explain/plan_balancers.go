@@ -71,7 +71,7 @@ type narrowedCloud struct {
 	balancers *snapshot.Future[[]tree.Balancer]
 }
 
-// LoadBalancers implements cloudapi.Cloud.
+// LoadBalancers implements cloudapi.Reader.
 func (c narrowedCloud) LoadBalancers(ctx context.Context, q cloudapi.BalancerQuery) ([]tree.Balancer, error) {
 	if q != (cloudapi.BalancerQuery{}) {
 		return c.dryRunCloud.LoadBalancers(ctx, q)

@@ -118,14 +118,14 @@ func (s *checker) podNetwork(ctx context.Context) PodNetwork {
 			f.pods[node.Name] = s.podAddresses(ctx, node)
 		}
 		verdict := f.verdict()
-		if verdict.State == TunnelCanBeTurnedOff && f.plugin.Name == cni.Calico {
+		if verdict.State == TunnelCanBeTurnedOff && f.plugin.Name != cni.Cilium { // its policies never match a node by an ipBlock
 			verdict.Steps = append(f.policySteps(s.snapshot.Policies(ctx, metav1.NamespaceAll)), verdict.Steps...)
 		}
 		return verdict
 	})
 }
 
-// verdict is a pure function.
+// verdict reports whether pod traffic works, and whether the tunnel can be turned off.
 func (f *podNetworkFacts) verdict() PodNetwork {
 	route, tunnel := f.reader.Config.Route, f.plugin.TunnelPool()
 	if f.plugin.Name == "" && !f.reader.routesPodsWithoutPlugin() {
@@ -148,6 +148,7 @@ func (f *podNetworkFacts) verdict() PodNetwork {
 		}
 	case doubt != "":
 		v.State, v.Summary = PodNetworkNotChecked, "Not checked: "+doubt+"."
+		v.Steps = append(v.Steps, stepsOf(f.settlingSteps)...)
 	case tunnel != nil:
 		v.State, v.Summary = TunnelCanBeTurnedOff, f.describePlugin()+" It can be turned off."
 		v.Steps = []PodNetworkStep{{
@@ -158,6 +159,9 @@ func (f *podNetworkFacts) verdict() PodNetwork {
 		v.State, v.Summary = NoTunnel, "Traffic flows without a tunnel."
 		if pool := crossSubnetPool(f.plugin); pool != nil && f.severalSubnets {
 			v.Summary += fmt.Sprintf(" %s still uses %s between subnets.", f.plugin.Name, pool.Encapsulation)
+		}
+		if unused := lists.First(f.plugin.Pools, func(p cni.Pool) bool { return p.Unused }); unused != nil && len(f.gaps) > 0 {
+			v.Summary += fmt.Sprintf(" Complete these steps before pods get addresses from the pool %s.", unused.CIDR)
 		}
 	}
 	v.Summary = text.Message(v.Summary)

@@ -42,6 +42,8 @@ type podNetworkFacts struct {
 	gaps           []gap
 	// doubts say why the result of a check is not known.
 	doubts []string
+	// settlingSteps are the harmless steps that would remove some of the doubts.
+	settlingSteps []gap
 }
 
 // gap is something that pod traffic without a tunnel needs, and that is missing. losing is true if packets are lost now.
@@ -89,11 +91,15 @@ func (f *podNetworkFacts) addGap(h Hop, losing bool) { f.gaps = append(f.gaps, g
 // to travel without a tunnel.
 func (f *podNetworkFacts) addGapAt(t *poolTraffic, e *endpoint, h Hop) {
 	hasPod := slices.ContainsFunc(f.pods[e.node.Name], func(p podAddress) bool { return slices.ContainsFunc(e.podRanges, p.address.Overlaps) })
-	if t.sendsWithoutTunnel(e) && t.MayBeUnused && !hasPod {
+	switch {
+	case t.Unused && !hasPod:
+		f.addGap(h, false)
+	case t.sendsWithoutTunnel(e) && t.MayBeUnused && !hasPod:
 		f.doubts = append(f.doubts, fmt.Sprintf("it is not known whether pods use the pool %s, for which %s", t.CIDR, h.Evidence))
-		return
+		f.settlingSteps = append(f.settlingSteps, gap{Hop: h})
+	default:
+		f.addGap(h, t.sendsWithoutTunnel(e) && f.plugin.NotApplied == "")
 	}
-	f.addGap(h, t.sendsWithoutTunnel(e) && f.plugin.NotApplied == "")
 }
 
 // needsRouter reports whether packets without a tunnel pass the router. With direct routes, they do so between subnets.
@@ -150,7 +156,7 @@ func (f *podNetworkFacts) poolTraffic(pool cni.Pool, family netip.Prefix) *poolT
 	}
 	for _, node := range f.nodes {
 		ranges := lists.Filter(f.rangesOf(node, pool), family.Overlaps)
-		if len(ranges) == 0 || node.uninitialized() {
+		if len(ranges) == 0 || node.uninitialized() || node.isJoining() {
 			continue
 		}
 		e := f.endpointOf(node, ranges, t.mode)

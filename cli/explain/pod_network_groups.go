@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -23,16 +22,14 @@ const (
 		"Cluster API deletes that rule within minutes, unless the OpenStackCluster declares it."
 )
 
-// blockedFlow is a flow between two nodes that a port does not allow.
+// blockedFlow is a flow between two nodes that a port is not known to allow.
 type blockedFlow struct {
-	neutron.Flow
+	neutron.PeerFlow
 	from *endpoint
 	// source is the CIDR for the rule that would allow the flow.
 	source netip.Prefix
 	// ofTunnel is true for the packets of the tunnel.
 	ofTunnel bool
-	// unseen is true if the result depends on rules that cannot be evaluated.
-	unseen bool
 }
 
 // groupsKey has the properties of an endpoint on which its blocked flows depend.
@@ -92,43 +89,39 @@ func (f *podNetworkFacts) blockedFlows(t *poolTraffic, self *endpoint, filter *n
 		source    netip.Prefix
 		ofTunnel  bool
 	}
-	found, backend := map[kind]int{}, f.backend(self.port)
-	add := func(b blockedFlow, verdict neutron.Verdict) {
-		key := kind{b.Direction, b.source, b.ofTunnel}
-		if verdict != neutron.Admitted && found[key] < 2 {
+	found := map[kind]int{}
+	add := func(b blockedFlow) {
+		if key := (kind{b.Direction, b.source, b.ofTunnel}); b.Passage != neutron.Open && found[key] < 2 {
 			found[key]++
-			b.unseen = verdict == neutron.Unseen
 			all = append(all, b)
 		}
 	}
 	for _, other := range t.endpoints {
+		staysInTunnel := t.mode == cni.CrossSubnet && other.link != self.link
+		endsTunnel := !f.plugin.TunnelAddresses.IsValid() || f.plugin.TunnelAddresses.Overlaps(other.address)
 		for _, direction := range []string{neutron.Ingress, neutron.Egress} {
-			nodes := neutron.Flow{Direction: direction, Ports: neutron.AllPorts, Remote: other.address, RemoteGroups: other.port.SecurityGroupIDs}
-			staysInTunnel := t.mode == cni.CrossSubnet && other.link != self.link
-			endsTunnel := !f.plugin.TunnelAddresses.IsValid() || f.plugin.TunnelAddresses.Overlaps(other.address)
 			if endsTunnel && (staysInTunnel || t.Mode == cni.Tunnel) {
-				add(blockedFlow{Flow: nodes, from: other, source: other.subnet, ofTunnel: true}, tunnelVerdict(filter, nodes, &t.Pool))
+				nodes := neutron.Flow{Direction: direction, Ports: neutron.AllPorts, Remote: other.address, RemoteGroups: other.port.SecurityGroupIDs}
+				add(blockedFlow{PeerFlow: neutron.PeerFlow{Flow: nodes, Passage: tunnelPassage(filter, nodes, &t.Pool)}, from: other, source: other.subnet, ofTunnel: true})
 			}
-			if staysInTunnel {
-				continue
+		}
+		if staysInTunnel {
+			continue
+		}
+		for _, flow := range filter.CheckPeer(f.asPeer(&other.peer, other.podRanges...)) {
+			b := blockedFlow{PeerFlow: flow, from: other, source: other.subnet}
+			if flow.OfPods {
+				b.source = f.ruleSource(t, flow.Remote)
 			}
-			verdict, failed, _ := filter.CheckAll(nodes)
-			add(blockedFlow{Flow: failed, from: other, source: other.subnet}, verdict)
-			for _, r := range other.podRanges {
-				check := filter.CheckPods(neutron.Flow{Direction: direction, Remote: r}, other.port, backend)
-				if check.RemoteGroupOnly && backend != neutron.OVN && t.Mode != cni.Tunnel {
-					check.Verdict = neutron.Unseen // the rule is enough, unless the cloud has OVN
-				}
-				add(blockedFlow{Flow: check.Failed, from: other, source: f.ruleSource(t, r)}, check.Verdict)
-			}
+			add(b)
 		}
 	}
 	return all
 }
 
-// tunnelVerdict checks whether the packets of a pool's tunnel pass between two nodes. If only other UDP ports are open, the
-// result is Unseen, because the port can be configured in places that are not read.
-func tunnelVerdict(filter *neutron.Filter, between neutron.Flow, pool *cni.Pool) neutron.Verdict {
+// tunnelPassage checks whether the packets of a pool's tunnel pass between two nodes. If only other UDP ports are open, the
+// result is Unknown, because the port can be configured in places that are not read.
+func tunnelPassage(filter *neutron.Filter, between neutron.Flow, pool *cni.Pool) neutron.Passage {
 	hasRule := func(protocol string, ports neutron.PortRange) bool {
 		between.Protocol, between.Ports = protocol, ports
 		return len(filter.Matching(between)) > 0
@@ -137,11 +130,11 @@ func tunnelVerdict(filter *neutron.Filter, between neutron.Flow, pool *cni.Pool)
 	switch {
 	case overUDP && hasRule("udp", neutron.PortRange{From: pool.TunnelPort, To: pool.TunnelPort}),
 		!overUDP && (hasRule("4", neutron.AllPorts) || hasRule("ipip", neutron.AllPorts)):
-		return neutron.Admitted
+		return neutron.Open
 	case filter.Hidden, overUDP && hasRule("udp", neutron.AllPorts):
-		return neutron.Unseen
+		return neutron.Unknown
 	}
-	return neutron.Refused
+	return neutron.Blocked
 }
 
 // ruleSource returns the CIDR for a rule that allows the pods of all nodes, given a range of one node.
@@ -168,10 +161,6 @@ func (b *blockedFlow) describe() string {
 }
 
 func (f *podNetworkFacts) addGroupsGap(t *poolTraffic, e *endpoint, b blockedFlow) {
-	if b.unseen {
-		f.doubts = append(f.doubts, "whether the security groups allow "+b.describe()+" depends on rules or settings that these credentials cannot see")
-		return
-	}
 	cause, losing := causeRulesWithoutTunnel, t.sendsWithoutTunnel(e)
 	if b.ofTunnel {
 		cause, losing = causeRuleForTunnel, true
@@ -181,15 +170,24 @@ func (f *podNetworkFacts) addGroupsGap(t *poolTraffic, e *endpoint, b blockedFlo
 	if !losing {
 		fix = advice.WithoutTemporaryRules(fix)
 	}
-	if h := broken(HopPodNetwork, "no rule allows "+b.describe(), cause, fix...); b.ofTunnel {
-		f.addGap(h, f.plugin.NotApplied == "")
-	} else {
+	neededBeforeSwitch := b.RemoteGroupOnly && t.Mode == cni.Tunnel
+	switch h := broken(HopPodNetwork, "no rule allows "+b.describe(), cause, fix...); {
+	case b.Passage == neutron.Unknown && !neededBeforeSwitch:
+		f.doubts = append(f.doubts, "the security groups may block "+b.describe())
+		if cause = causeOfUnknown(b.PeerFlow); b.ofTunnel {
+			cause = "Traffic between pods may be lost, because no visible rule allows the usual port of the tunnel. " + adviceForUnknown
+		}
+		h = broken(HopPodNetwork, "no rule is known to allow "+b.describe(), cause, append(fix, verifyCommand)...)
+		f.settlingSteps = append(f.settlingSteps, gap{Hop: h})
+	case b.ofTunnel:
+		f.addGap(h, f.plugin.NotApplied == "" && !t.Unused)
+	default:
 		f.addGapAt(t, e, h)
 	}
 }
 
-// policySteps returns a step if NetworkPolicies allow the nodes only through the pod range. With its tunnel, Calico sends
-// from an address of that range when a node connects to a pod. Without it, Calico uses the node's address.
+// policySteps returns a step if NetworkPolicies allow the nodes only through the pod range. With its tunnel, Calico or
+// flannel sends from an address of that range when a node connects to a pod. Without it, the node uses its own address.
 func (f *podNetworkFacts) policySteps(policies result[[]networking.NetworkPolicy]) []PodNetworkStep {
 	const cause = "Without the tunnel, nodes and load balancers reach pods from the nodes' addresses instead of addresses of the pod range."
 	var names []string
@@ -211,8 +209,15 @@ func (f *podNetworkFacts) policySteps(policies result[[]networking.NetworkPolicy
 func (f *podNetworkFacts) allowsOnlyPodRange(rule networking.NetworkPolicyIngressRule) bool {
 	var blocks []netip.Prefix
 	for _, from := range rule.From {
-		blocks = append(blocks, parsePrefix(cmp.Or(from.IPBlock, &networking.IPBlock{}).CIDR))
+		if from.IPBlock != nil {
+			blocks = append(blocks, parsePrefix(from.IPBlock.CIDR))
+		}
 	}
-	allowsPods := slices.ContainsFunc(f.plugin.Pools, func(p cni.Pool) bool { return slices.ContainsFunc(blocks, p.CIDR.Overlaps) })
+	if len(blocks) == 0 {
+		return false
+	}
+	allowsPods := slices.ContainsFunc(f.endpoints, func(e *endpoint) bool {
+		return slices.ContainsFunc(e.podRanges, func(r netip.Prefix) bool { return slices.ContainsFunc(blocks, r.Overlaps) })
+	})
 	return allowsPods && slices.ContainsFunc(f.endpoints, func(e *endpoint) bool { return !slices.ContainsFunc(blocks, e.address.Overlaps) })
 }

@@ -20,8 +20,8 @@ import (
 // Cloud is the OpenStack API that this package needs. It includes the controllers' interfaces, which their dry runs
 // use. Only methods that read are called.
 type Cloud interface {
-	cloudapi.Cloud
-	cloudapi.Certificates
+	cloudapi.Reader
+	cloudapi.CertificateReader
 	routes.Cloud
 	snapshot.Cloud
 }

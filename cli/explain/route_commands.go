@@ -29,10 +29,11 @@ func (c RouteCommands) Add(routerID string, route neutron.Route) text.Command {
 // Remove returns the repair that removes a route.
 func (c RouteCommands) Remove(routerID string, route neutron.Route) advice.Repair {
 	cost := "the router no longer sends any traffic for " + route.Destination + " to " + route.NextHop
+	words := "remove the route for " + route.Destination + " through " + route.NextHop + " from router " + routerID
 	if c.wholeList {
-		return advice.ChangesShared(text.Commandf("openstack router unset --route %s %s", routeArgument(route), routerID), cost, manualStaleRoute)
+		return advice.NewRepair(words, text.Commandf("openstack router unset --route %s %s", routeArgument(route), routerID), cost, manualStaleRoute)
 	}
-	return advice.ChangesShared(text.Commandf("openstack router remove route --route %s %s", routeArgument(route), routerID), cost, manualStaleRoute)
+	return advice.NewRepair(words, text.Commandf("openstack router remove route --route %s %s", routeArgument(route), routerID), cost, manualStaleRoute)
 }
 
 func routeArgument(route neutron.Route) text.Command {

@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/neutron"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/access"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/routes"
 )
@@ -38,6 +39,7 @@ func (a *SecurityGroupCheck) Hop() Hop {
 	f := &serviceFacts{network: n, service: a.Service, config: &config.Config{}}
 	f.config.LoadBalancer.InternalLB = a.Internal
 	f.balancer.Value = a.Balancer
+	f.preview.Value.Clients = map[tree.Key]access.Admission{} // the state is a planned one, and needs all requested clients
 
 	var hops []Hop
 	var refusing []string

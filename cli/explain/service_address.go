@@ -113,7 +113,8 @@ func (f *serviceFacts) ipHop(address string) Hop {
 		return affected(hopAddress, "floating IP "+address+" does not point to a load balancer", "")
 	}
 	public := f.balancer.Value.Public()
-	attach := advice.Detaches(text.Commandf("openstack floating ip set --port %s --fixed-ip-address %s %s", public.PortID, public.Address, ip.ID),
+	attach := advice.NewRepair("associate floating IP "+address+" with "+public.Address+" on port "+public.PortID,
+		text.Commandf("openstack floating ip set --port %s --fixed-ip-address %s %s", public.PortID, public.Address, ip.ID),
 		"anything else that uses the floating IP by then loses it", manualFloatingIP).Lines(f.repairTarget(serviceRepair{mends: addressDown, reconciled: true}))
 	switch {
 	case f.pointsToVIP(ip):

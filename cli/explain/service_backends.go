@@ -2,16 +2,16 @@ package explain
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
-	"underlay/internal/step"
+	"underlay/internal/nodestate"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -27,9 +27,13 @@ type backend struct {
 	// shouldRespond is true if the member should respond. With externalTrafficPolicy Local, that is true only for nodes with a
 	// ready pod.
 	shouldRespond bool
-	// leaving is true if the member's node or pod is not usable or is about to leave, so that it need not accept connections.
+	// planned is true if the member gets new connections in the dry run.
+	planned bool
 	// unrecognized is true if the member is neither a node nor a pod of the Service.
-	leaving, unrecognized bool
+	unrecognized bool
+	// unreachable is true if the member's node has stopped reporting, although its server shows no fault. The EndpointSlices then
+	// do not show which pods the node forwards to.
+	unreachable bool
 	// monitored is true if a health monitor decides whether the member receives connections.
 	monitored bool
 }
@@ -56,6 +60,8 @@ func (b *backend) label() string {
 	return cmp.Or(b.member.Name, b.member.Address)
 }
 
+func (b *backend) passesHealthChecks() bool { return b.monitored && b.member.Operating == tree.Online }
+
 func (b *backend) failsHealthChecks() bool {
 	return b.shouldServe() && b.member.Operating == tree.Unhealthy
 }
@@ -63,8 +69,7 @@ func (b *backend) failsHealthChecks() bool {
 // backends are all members that serve the Service.
 type backends struct {
 	all []backend
-	// missing are the nodes and pods that should be members of some pool and are not. For a pool that takes only some
-	// nodes, it has their number, as in "2 nodes".
+	// missing are the nodes and pods that the dry run would add to some pool.
 	missing []string
 }
 
@@ -104,67 +109,50 @@ func (f *serviceFacts) hasOwnPool(l *tree.Listener) bool {
 func (f *serviceFacts) backends() *backends {
 	m := &backends{}
 	podNodes, known := f.nodesWithPods()
-	selected, limit := f.selectedNodes(), spec.MemberLimit(f.service, f.config.LoadBalancer)
-	eligible := lists.Filter(selected, func(n *v1.Node) bool { return !spec.MayBeLeftOut(f.service, n, f.now) })
-	lacking := 0 // the number of members that the pools lack in total
 	for _, port := range f.service.Spec.Ports {
 		l := f.listener(keyOf(port))
 		if !f.hasOwnPool(l) || f.members.Err != nil {
 			continue
 		}
-		pods, has := f.targets(port), map[string]bool{}
-		podAt, occupied := byTarget(pods), sets.New[string]()
+		podAt, planned := byTarget(f.targets(port)), f.plannedMembers(port)
 		for _, member := range f.members.Value[l.Pool.ID] {
 			b := backend{key: l.Key(), poolID: l.Pool.ID, member: member, shouldRespond: true, monitored: f.monitored(l)}
 			if port.NodePort == 0 {
 				f.matchMemberToPod(&b, podAt[member.Target])
 			} else if n := f.nodeAt[member.Address]; n != nil {
-				b.node, b.host, b.leaving, b.shouldRespond = n, n, spec.MayBeLeftOut(f.service, n, f.now), !f.hasLocalPolicy() || known && podNodes[n.Name]
+				b.node, b.host, b.shouldRespond = n, n, !f.hasLocalPolicy() || known && podNodes[n.Name]
 			} else {
 				b.unrecognized = f.nodes.Err == nil
 			}
-			m.all, has[b.label()], has[member.String()] = append(m.all, b), true, true
-			if hasGivenUpPlace := b.leaving && b.drained(); b.node != nil && !hasGivenUpPlace {
-				occupied.Insert(b.node.Name)
-			}
+			b.unreachable = b.host != nil && nodestate.Unreachable(b.host) && f.hosts[b.host.Name].mayStillForward()
+			b.shouldRespond = b.shouldRespond || b.unreachable && b.getsClients()
+			_, b.planned = planned[memberIdentity(port, member)]
+			delete(planned, memberIdentity(port, member))
+			m.all = append(m.all, b)
 		}
-		var missing []string
-		absent := lists.Filter(eligible, func(n *v1.Node) bool { return !has[n.Name] })
-		switch {
-		case port.NodePort == 0 && len(has) > 0:
-			missing = missingPods(pods, has)
-		case port.NodePort == 0:
-		case f.wantsOnlyNodesWithPods(f.pool(l)):
-			missing = lists.Filter(lists.Map(absent, (*v1.Node).GetName), nodesOf(pods, (*target).ready).Has)
-		case len(selected) > limit: // any usable node can take a free place
-			if free := min(limit-len(occupied), len(absent)); free > 0 {
-				m.missing, lacking = append(m.missing, step.Count(free, "node")), lacking+free
-			}
-		default:
-			missing = lists.Map(absent, (*v1.Node).GetName)
-		}
-		m.missing, lacking = append(m.missing, missing...), lacking+len(missing)
+		m.missing = slices.AppendSeq(m.missing, maps.Values(planned))
 	}
-	if m.missing = sortedUnique(m.missing); lacking > 0 && !f.hasRoomFor(lacking) {
-		m.missing = nil // the dry run shows whether the right members were left out
-	}
+	m.missing = sortedUnique(m.missing)
 	return m
 }
 
-// hasRoomFor reports whether the load balancer can certainly take this many more members.
-func (f *serviceFacts) hasRoomFor(members int) bool {
-	if b := f.balancer.Value; b == nil || !tree.IsAmphora(b.Provider) {
-		return true
-	}
-	for _, l := range lists.Pointers(f.listeners.Value) {
-		switch {
-		case f.hasOwnPool(l):
-			members += len(f.members.Value[l.Pool.ID])
-		case l.Pool != nil:
-			members += max(len(f.members.Value[l.Pool.ID]), spec.ReservedPerPool)
+// plannedMembers returns the names of the members that get a port's new connections in the dry run, by memberIdentity.
+func (f *serviceFacts) plannedMembers(port v1.ServicePort) map[tree.Target]string {
+	names := map[tree.Target]string{}
+	for _, member := range f.preview.Value.Members[keyOf(port)] {
+		if ptr.Deref(member.Weight, 1) > 0 {
+			names[memberIdentity(port, member)] = cmp.Or(member.Name, member.Address)
 		}
 	}
-	return members <= tree.HeartbeatCapacity(len(f.listeners.Value))
+	return names
+}
+
+// memberIdentity returns the address of a member and, for a pod, its port. nodePortsHop checks the ports of nodes.
+func memberIdentity(port v1.ServicePort, member tree.Member) tree.Target {
+	if port.NodePort != 0 {
+		return tree.Target{Address: member.Address}
+	}
+	return member.Target
 }
 
 func (f *serviceFacts) monitored(l *tree.Listener) bool {
@@ -197,17 +185,6 @@ func (f *serviceFacts) targets(port v1.ServicePort) (all []target) {
 	return all
 }
 
-// nodesOf returns the names of the nodes on which the matching pods run.
-func nodesOf(pods []target, fits func(*target) bool) sets.Set[string] {
-	names := sets.New[string]()
-	for _, pod := range lists.Pointers(pods) {
-		if fits(pod) {
-			names.Insert(ptr.Deref(pod.NodeName, ""))
-		}
-	}
-	return names
-}
-
 // byTarget returns the first pod at each address and port.
 func byTarget(pods []target) map[tree.Target]*target {
 	all := map[tree.Target]*target{}
@@ -227,28 +204,6 @@ func (f *serviceFacts) matchMemberToPod(b *backend, pod *target) {
 	if host := f.hosts[ptr.Deref(pod.NodeName, "")]; host != nil {
 		b.host = host.node
 	}
-	b.leaving = !pod.ready()
-}
-
-// missingPods returns the names of the ready pods that are not members with any of their addresses.
-func missingPods(pods []target, has map[string]bool) (names []string) {
-	members := map[string]bool{}
-	for _, t := range pods {
-		members[endpointName(t.Endpoint)] = members[endpointName(t.Endpoint)] || has[t.Target.String()]
-	}
-	for _, t := range pods {
-		if name := endpointName(t.Endpoint); t.ready() && !members[name] {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// selectedNodes returns the nodes that can be members.
-func (f *serviceFacts) selectedNodes() []*v1.Node {
-	return lists.Filter(lists.Pointers(f.nodes.Value), func(n *v1.Node) bool {
-		return len(n.Status.Addresses) > 0 && !spec.Excluded(n) && spec.Selects(f.service, f.config.LoadBalancer, n)
-	})
 }
 
 // nodesWithPods returns the nodes that have a ready pod of the Service. The second result is false if the endpoints

@@ -13,10 +13,9 @@ import (
 	"underlay/internal/advice"
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer"
-	"underlay/pkg/loadbalancer/assign"
-	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -35,8 +34,10 @@ func (f *serviceFacts) vipHop() Hop {
 		return f.missingHop(hopVIP)
 	case b.VIP.PortID == "" || b.Provisioning == tree.PendingCreate:
 		return ok(hopVIP, b.VIP.Address)
-	case f.vipPortGone.Value && f.neverStarted():
+	case f.vipPortGone.Value && f.preview.Value.NeverStarted: // AllocateVIP.revert in octavia/controller/worker/v2/tasks/network_tasks.py
 		return affected(hopVIP, "Octavia removed the port of "+b.VIP.Address+", because the load balancer did not start", "")
+	case f.vipPortGone.Value && f.preview.Err != nil && b.Provisioning == tree.Failed:
+		return affected(hopVIP, "port "+b.VIP.PortID+" of "+b.VIP.Address+" does not exist", "")
 	case f.vipPortGone.Value:
 		return broken(hopVIP, "port "+b.VIP.PortID+" of "+b.VIP.Address+" does not exist", "The VIP port was deleted, so nothing responds at this address.", f.missingVIPPortFix()...)
 	}
@@ -45,15 +46,6 @@ func (f *serviceFacts) vipHop() Hop {
 		hops = append(hops, f.vipPortHop(vip))
 	}
 	return mergeParallel(hops)
-}
-
-// neverStarted reports whether the load balancer went to ERROR while it was being created. Octavia then removes the VIP
-// port itself (AllocateVIP.revert in octavia/controller/worker/v2/tasks/network_tasks.py).
-func (f *serviceFacts) neverStarted() bool {
-	b := f.balancer.Value
-	listens := slices.ContainsFunc(f.listeners.Value, func(l tree.Listener) bool { return l.Provisioning != tree.PendingCreate })
-	wasUsed := b.Serves() || assign.Served(f.service)
-	return b.Provisioning == tree.Failed && (!listens || !wasUsed)
 }
 
 // whenActive returns fix if the load balancer is ACTIVE, and otherwise the advice to wait. In any other state, Octavia
@@ -79,7 +71,8 @@ func (f *serviceFacts) missingVIPPortFix() []text.Command {
 	t := f.repairTarget(serviceRepair{mends: balancerDown, reconciled: b.Provisioning == tree.Failed && !f.config.LoadBalancer.DisableAutoReplace})
 	switch {
 	case b.Provider != tree.OVN: // the ovn provider does not support failover
-		fix := advice.Restarts(text.Commandf("openstack loadbalancer failover --wait %s", b.ID),
+		fix := advice.NewRepair("have an administrator fail over load balancer "+b.ID,
+			text.Commandf("openstack loadbalancer failover --wait %s", b.ID),
 			"the amphorae are replaced, which closes their connections", manualVIPPort).
 			FollowedBy("# on most clouds, only administrators can run that command", seeManual(manualVIPPort)).Lines(t)
 		if f.whyNotDelete != nil {
@@ -89,11 +82,15 @@ func (f *serviceFacts) missingVIPPortFix() []text.Command {
 	case f.whyNotDelete != nil:
 		return []text.Command{text.Commandf("# the Service needs a new load balancer, but do not delete this one yet: %s", f.whyNotDelete)}
 	}
-	return advice.Deletes(text.Commandf("openstack loadbalancer delete --cascade %s", b.ID), "the Service has no load balancer until Underlay has created a new one", manualVIPPort).Lines(t)
+	return advice.NewRepair("delete load balancer "+b.ID+", which Underlay then recreates",
+		text.Commandf("openstack loadbalancer delete --cascade %s", b.ID), "the Service has no load balancer until Underlay has created a new one", manualVIPPort).Lines(t)
 }
 
 func (f *serviceFacts) vipPortHop(vip tree.VIP) Hop {
 	port := f.portIndex.Port(vip.PortID)
+	if b := f.balancer.Value; b.Provider == tree.OVN && vip.Address != b.VIP.Address { // it has a port of its own, which Octavia does not report
+		port = lists.Find(f.portIndex.WithAddress(vip.Address), func(p *neutron.Port) bool { return strings.HasSuffix(p.Name, b.ID) })
+	}
 	switch {
 	case port == nil && cmp.Or(f.ports.Err, f.vipPortGone.Err) != nil:
 		return unknown(hopVIP, cmp.Or(f.ports.Err, f.vipPortGone.Err))
@@ -122,11 +119,11 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	switch {
 	case b.Provisioning.Pending() && f.stuck(b.UpdatedAt):
 		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only your OpenStack administrator can reset it.",
-			text.Commandf("openstack loadbalancer show %s", b.ID), "# send this ID to your OpenStack administrator")
+			text.Commandf("openstack loadbalancer show %s", b.ID), "# send this ID to your OpenStack administrator").unlessServing(b)
 	case f.service.DeletionTimestamp != nil:
 		return f.deletionHop(b.ID)
 	case b.Provisioning == tree.Failed:
-		return broken(hopBalancer, evidence, "The last operation on the load balancer failed. Octavia's logs show the reason."+f.repairNote(), f.failedBalancerFix()...)
+		return broken(hopBalancer, evidence, f.causeOfError(), f.failedBalancerFix()...).unlessServing(b)
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:
@@ -140,7 +137,7 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 func (f *serviceFacts) failedBalancerFix() []text.Command {
 	b := f.balancer.Value
 	fix := []text.Command{text.Commandf("openstack loadbalancer status show %s", b.ID), "# send this ID to your OpenStack administrator"}
-	if b.Provider == tree.OVN || f.neverStarted() {
+	if b.Provider == tree.OVN || f.preview.Value.NeverStarted {
 		return fix
 	}
 	return append(fix, seeManual(manualFailover))
@@ -149,19 +146,22 @@ func (f *serviceFacts) failedBalancerFix() []text.Command {
 // reasonFailed is the reason of the LoadBalancerReady condition after a failure in the cloud.
 const reasonFailed = "Failed"
 
-// repairNote describes what the controller manager will do about a broken load balancer, or returns "". The text
-// begins with a space. It prefers the Service's condition to the dry run, because a running controller manager has
-// observed the load balancer's statistics for several minutes.
-func (f *serviceFacts) repairNote() string {
-	verdict := f.preview.Value.Repair
+// causeOfError says what the controller manager will do about a load balancer in ERROR. It prefers the Service's condition
+// to the dry run, because a running controller manager has observed the load balancer's statistics for several minutes.
+func (f *serviceFacts) causeOfError() string {
 	ready := meta.FindStatusCondition(f.service.Status.Conditions, loadbalancer.ConditionReady)
-	if ready != nil && !f.controllerHop.Faulty() && ready.Reason == reasonFailed {
-		return " The controller manager reports: " + ready.Message
+	switch verdict := f.preview.Value.Repair; {
+	case ready != nil && !f.controllerHop.Faulty() && ready.Reason == reasonFailed:
+		return "The controller manager reports: " + ready.Message
+	case verdict != "":
+		return "The " + verdict + "."
 	}
-	if verdict == "" {
-		return ""
-	}
-	return " The " + verdict
+	return "The last operation on the load balancer failed. Octavia's logs show the reason."
+}
+
+// unlessServing downgrades a fault that blocks changes to a warning, if Octavia shows that the load balancer still serves.
+func (h Hop) unlessServing(b *tree.Balancer) Hop {
+	return h.degradedIf(b.Serves()).losslessIf(b.Serves())
 }
 
 // operatingHop checks the operating status of a load balancer that is provisioned and enabled.
@@ -213,11 +213,8 @@ func (f *serviceFacts) noBalancerHop() Hop {
 	if id := f.assignment.MissingID; id != "" {
 		evidence = id + " does not exist"
 	}
-	_, invalid := spec.Read(spec.Input{
-		Service: f.service, Nodes: lists.Pointers(f.nodes.Value), Config: f.config.LoadBalancer, Classes: f.config.LoadBalancerClasses, Cluster: f.cluster, Endpoints: f.endpoints.Value,
-	})
 	failed := latestMessage(f.warnings.Value, "SyncLoadBalancerFailed") != "" || f.controllerHop.Faulty() || f.preview.Value.Err != nil
-	switch {
+	switch invalid := f.preview.Value.InvalidErr; {
 	case f.service.DeletionTimestamp != nil:
 		return waiting(hopBalancer, evidence+": the Service is being deleted")
 	case invalid != nil:

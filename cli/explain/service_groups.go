@@ -53,7 +53,7 @@ func (f *serviceFacts) groupsHop(m *backends) Hop {
 	case len(hops) == 0:
 		return none(hopGroups, "no member is expected to receive traffic")
 	case open:
-		return mergeWorst(ok(hopGroups, f.unfiltered()), f.nodeExposureHop(m))
+		return mergeWorst(ok(hopGroups, f.unfiltered()), f.nodeExposureHop())
 	}
 	h := mergeParallel(hops)
 	if h.Faulty() {
@@ -63,7 +63,16 @@ func (f *serviceFacts) groupsHop(m *backends) Hop {
 		}
 		return h
 	}
-	return mergeWorst(h, f.nodeExposureHop(m))
+	return mergeWorst(h, f.nodeExposureHop())
+}
+
+// nodeExposureHop checks whether the nodes allow clients that the Service does not. This applies only to the ovn provider,
+// which preserves the clients' addresses.
+func (f *serviceFacts) nodeExposureHop() Hop {
+	if f.balancer.Value.Provider != tree.OVN {
+		return ok(hopGroups)
+	}
+	return f.exposureHop(hopGroups)
 }
 
 // receivingPeer returns the node address that receives the packets for a member, or nil.
@@ -144,6 +153,8 @@ func (f *serviceFacts) balancerFlowHop(b *backend, at *peer, in neutron.Flow) Ho
 		return unchecked(hopGroups, "only part of "+in.Remote.String()+" is allowed, and the load balancer's source address in that subnet is not visible")
 	case v == neutron.Partly && in.Remote.Bits() == 0 && own.AdmitsPublic(in):
 		return ok(hopGroups, "only some clients are allowed")
+	case v == neutron.Partly && !proxy && !f.knowsClients():
+		return f.notPlannedHop(hopGroups, "only part of "+in.Remote.String()+" is allowed, and it is not known whether that is intended")
 	}
 	evidence := fmt.Sprintf("no rule allows traffic from %s to %s", in.Remote, in)
 	switch {

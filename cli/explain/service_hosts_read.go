@@ -8,6 +8,7 @@ import (
 
 	"underlay/cli/snapshot"
 	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // Nova's list has no filter for several IDs, so it costs as much as the project has servers.
@@ -45,9 +46,11 @@ func (s *checker) readServersOnPath(ctx context.Context, f *serviceFacts) {
 		return
 	}
 	names := sets.New[string]()
-	for _, b := range f.backends().all {
-		if b.host != nil {
-			names.Insert(b.host.Name)
+	for _, l := range lists.Pointers(f.assignment.Listeners) {
+		for _, member := range ptr.Deref(l.Pool, tree.Pool{}).Members {
+			if node := f.nodeAt[member.Address]; node != nil {
+				names.Insert(node.Name)
+			}
 		}
 	}
 	for _, slice := range f.endpoints.Value {

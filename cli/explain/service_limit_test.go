@@ -39,8 +39,8 @@ func TestMemberLimit_OtherNodesAreNotMissing(t *testing.T) {
 		pool := w.balancer().Pools[0]
 		first := pool.Members[0]
 		w.cloud.SetMembers(pool.ID, simulator.Attributes{"name": first.Name, "address": first.Address, "protocol_port": first.Port, "subnet_id": first.SubnetID})
-		if hop, _ := w.membersLine(); !strings.Contains(hop.Evidence, "missing from the pool: 2 nodes") {
-			t.Errorf("got %q, want the number of free places", hop.Evidence)
+		if hop, _ := w.membersLine(); strings.Count(hop.Evidence, "worker-") != 2 {
+			t.Errorf("got %q, want a node for each free place", hop.Evidence)
 		}
 	})
 }

@@ -3,7 +3,6 @@ package explain
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +32,9 @@ func (f *serviceFacts) listenersHop() Hop {
 		return none(hopListeners, "the Service has no ports")
 	}
 	h := mergeParallel(hops)
+	if exposure := f.exposureHop(hopListeners); f.balancer.Value.Provider != tree.OVN && exposure.severity() > h.severity() {
+		return exposure
+	}
 	if limit := f.preview.Value.ClientLimit; h.State == OK && limit != "" {
 		h.Evidence += "; " + limit
 	}
@@ -51,15 +53,25 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 		return broken(hopListeners, key.String()+" belongs to "+cmp.Or(strings.Join(servicesOf(l), ", "), "an unknown owner"), "Another Service that shares the load balancer already uses this port.",
 			"# choose another port in the manifest of the Service")
 	case l.Provisioning == tree.Failed || l.Provisioning == tree.PendingCreate && b.Provisioning == tree.Active:
-		return broken(hopListeners, fmt.Sprintf("the listener for %s is in %s", key, l.Provisioning), "Octavia accepted the listener but did not create it, or failed to update it. Underlay repairs it within minutes.",
-			f.partInErrorFix()...)
+		return f.unfinishedPartHop(hopListeners, "listener", key, l.Provisioning)
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
 		return broken(hopListeners, "the listener for "+key.String()+" is disabled", "The listener was disabled.", f.whenActive(text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))...)
 	}
-	if h := mergeWorst(f.allowedCIDRsHop(l), f.listenerExposureHop(l), f.clientProtocolHop(l), f.timeoutsHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
+	if h := mergeWorst(f.allowedCIDRsHop(l), f.clientProtocolHop(l), f.timeoutsHop(l), f.certificateHop(l)); h.State != OK || l.L7Policies == 0 {
 		return h
 	}
 	return unchecked(hopListeners, key.String()+" has L7 policies, which may reject or redirect requests")
+}
+
+// unfinishedPartHop returns the hop for a listener or pool that is in ERROR, or was never created. After a failed update, it may
+// still serve with its earlier settings.
+func (f *serviceFacts) unfinishedPartHop(hop, kind string, key tree.Key, status tree.Provisioning) Hop {
+	h := broken(hop, fmt.Sprintf("the %s for %s is in %s", kind, key, status),
+		"Octavia accepted the "+kind+" but did not create it, or failed to update it. Underlay repairs it within minutes.", f.partInErrorFix()...)
+	if status == tree.Failed && f.balancer.Value.Serves() {
+		return h.asUnconfirmed()
+	}
+	return h
 }
 
 // partInErrorFix returns the fix for a listener, pool, member or health monitor in ERROR. It deletes nothing, because such
@@ -80,14 +92,19 @@ func (f *serviceFacts) allowedCIDRsHop(l *tree.Listener) Hop {
 	if !f.blocksClients(l) {
 		return ok(hopListeners)
 	}
+	if !f.knowsClients() {
+		return f.notPlannedHop(hopListeners, evidence+", and it is not known whether that is intended")
+	}
 	wanted := f.requiredClients(l.Key())
 	var options text.Command
 	for _, p := range wanted {
 		options = text.Commandf("%s --allowed-cidr %s", options, p)
 	}
-	repair := advice.Resets(text.Commandf("openstack loadbalancer listener set --wait%s %s", options, l.ID), "clients that only the listener allows lose access", manualDrift)
+	repair := advice.NewRepair("set the allowed CIDRs of the listener for "+l.Key().String()+" to "+wanted.String(),
+		text.Commandf("openstack loadbalancer listener set --wait%s %s", options, l.ID), "clients that only the listener allows lose access", manualDrift)
 	if len(f.sourceRanges()) == 0 && wanted.Equal(access.All().At(f.balancer.Value)) {
-		repair = advice.Resets(text.Commandf("openstack loadbalancer listener unset --wait --allowed-cidrs %s", l.ID), "every client can connect", manualDrift)
+		repair = advice.NewRepair("remove the allowed CIDRs of the listener for "+l.Key().String(),
+			text.Commandf("openstack loadbalancer listener unset --wait --allowed-cidrs %s", l.ID), "every client can connect", manualDrift)
 	}
 	fix := repair.Lines(f.repairTarget(serviceRepair{mends: clientsBlocked, port: l.Key(), reconciled: true}))
 	return broken(hopListeners, evidence,
@@ -99,14 +116,6 @@ func (f *serviceFacts) allowedCIDRsHop(l *tree.Listener) Hop {
 // a floating IP, the controller manager restricts its listeners on purpose.
 func (f *serviceFacts) blocksClients(l *tree.Listener) bool {
 	return f.assignment.FloatingIP == "" && len(f.requiredClients(l.Key()).Beyond(access.Listed(l.Settings.AllowedCIDRs))) > 0
-}
-
-// sourceRangesInFamily returns the client CIDRs that the Service allows in the address family of address.
-func (f *serviceFacts) sourceRangesInFamily(address netip.Prefix) []netip.Prefix {
-	if len(f.sourceRanges()) == 0 {
-		return []netip.Prefix{allAddresses(address)}
-	}
-	return slices.DeleteFunc(f.sourceRanges(), func(p netip.Prefix) bool { return !sameFamily(p, address) })
 }
 
 // certificateHop checks whether the certificate of a listener that terminates TLS has expired.
@@ -184,8 +193,7 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 	case p == nil:
 		return f.notReconciledHop(hopPools, "the listener for "+key.String()+" has no pool", "The listener has no pool, so it refuses every connection. If the controller manager is running, it creates one within minutes.")
 	case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.Value.Provisioning == tree.Active:
-		return broken(hopPools, fmt.Sprintf("the pool for %s is in %s", key, p.Provisioning), "Octavia accepted the pool but did not create it, or failed to update it. Underlay repairs it within minutes.",
-			f.partInErrorFix()...)
+		return f.unfinishedPartHop(hopPools, "pool", key, p.Provisioning)
 	case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
 		return broken(hopPools, "the pool for "+key.String()+" is disabled", "The pool was disabled.", f.whenActive(text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))...)
 	}

@@ -7,6 +7,7 @@ import (
 	"underlay/cli/snapshot"
 	"underlay/internal/advice"
 	"underlay/internal/lists"
+	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
@@ -25,19 +26,27 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 	case len(m.all) == 0 && len(m.missing) == 0 && f.cannotHaveMembers():
 		return affected(hopMembers, "the load balancer has no members", "")
 	}
-	if h := mergeWorst(f.memberSetHop(m), f.memberSettingsHop(m)); h.State != OK {
+	h := mergeWorst(f.memberSetHop(m), f.memberSettingsHop(m))
+	if h.Faulty() {
 		return h.degradedIf(m.anyServing()).losslessIf(f.healthyMembersSuffice(m))
 	}
 	if silent := m.names((*backend).failsHealthChecks); len(silent) > 0 {
 		evidence := "health checks fail for " + joinTruncated(silent)
 		if slices.ContainsFunc(m.all, func(b backend) bool { return b.failsHealthChecks() && b.node != nil }) { // nodePortsHop reports the cause
-			return affected(hopMembers, evidence, "").degradedIf(m.anyServing())
+			return affected(hopMembers, evidence, "").degradedIf(m.anyServing()).losslessIf(f.healthyMembersSuffice(m))
 		}
 		return f.unhealthyMembersHop(hopMembers, evidence, "The pods do not respond to Octavia's health checks, although the APIs show nothing that blocks them.", m)
 	}
+	undetected := m.names(func(b *backend) bool {
+		return b.passesHealthChecks() && b.inRotation() && !b.shouldRespond && !nodestate.Ready(b.host)
+	})
 	total := len(m.names(func(*backend) bool { return true }))
 	answer := len(m.names(func(b *backend) bool { return b.member.Operating == tree.Online }))
 	switch {
+	case h.State != OK:
+		return h
+	case len(undetected) > 0:
+		return waiting(hopMembers, "the health monitor has not noticed yet that no pod is ready on "+joinTruncated(undetected))
 	case !slices.ContainsFunc(m.all, func(b backend) bool { return b.monitored }):
 		return ok(hopMembers, step.Count(total, "member")+", without a health monitor")
 	case f.hasLocalPolicy():
@@ -53,11 +62,15 @@ func (f *serviceFacts) cannotHaveMembers() bool {
 	return noPool || noPod
 }
 
+// memberFailures are the reasons of the events that say why the members are not updated.
+var memberFailures = []string{"LoadBalancerMembersRefused", "NoMembers"}
+
 // memberSetHop checks whether the pools have exactly the nodes or pods that should be members.
 func (f *serviceFacts) memberSetHop(m *backends) Hop {
 	byController := func(evidence string) Hop {
-		return f.notReconciledHop(hopMembers, evidence, "The members are out of date. If the controller manager is running, it updates them within seconds.", "LoadBalancerMembersRefused", "NoMembers")
+		return f.notReconciledHop(hopMembers, evidence, "The members are out of date. If the controller manager is running, it updates them within seconds.", memberFailures...)
 	}
+	harmless := f.controllerWorks() && f.healthyMembersSuffice(m)
 	stray := m.names(func(b *backend) bool { return b.unrecognized && b.inRotation() })
 	empty := first(f.listenerKeys(), func(key *tree.Key) bool {
 		return f.hasOwnPool(f.listener(*key)) && !slices.ContainsFunc(m.all, func(b backend) bool { return b.key == *key })
@@ -65,6 +78,8 @@ func (f *serviceFacts) memberSetHop(m *backends) Hop {
 	hasPods := len(readyEndpoints(f.endpoints.Value)) > 0
 	noMemberHasPod := len(m.all) > 0 && !slices.ContainsFunc(m.all, func(b backend) bool { return b.shouldRespond })
 	switch {
+	case len(m.missing) > 0 && harmless:
+		return waiting(hopMembers, joinTruncated(m.missing)+" will be added")
 	case len(m.missing) > 0:
 		return byController("missing from the pool: " + joinTruncated(m.missing))
 	case empty != nil:
@@ -73,11 +88,15 @@ func (f *serviceFacts) memberSetHop(m *backends) Hop {
 			return broken(hopMembers, h.Evidence, "No members can be added: "+why.Message+".", f.describeCommand())
 		}
 		return h
+	case len(stray) > 0 && harmless:
+		return waiting(hopMembers, joinTruncated(stray)+" will be removed")
 	case len(stray) > 0 && hasPods:
 		return byController("these members are neither nodes nor pods of the Service: " + joinTruncated(stray))
 	case f.hasLocalPolicy() && hasPods && noMemberHasPod:
 		return broken(hopMembers, "no member node runs a pod of the Service", "With externalTrafficPolicy Local, a node forwards connections only to its own pods, but the pods run on nodes that are not members.",
 			f.listPods(), "kubectl get nodes -L node.kubernetes.io/exclude-from-external-load-balancers")
+	case f.preview.Value.Members == nil:
+		return f.notPlannedHop(hopMembers, "it is not known which members the pools should have")
 	}
 	return ok(hopMembers)
 }
@@ -103,7 +122,8 @@ func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
 		t := targets.Get(b.key, func() advice.Target {
 			return f.repairTarget(serviceRepair{mends: portDown, port: b.key, members: m, reconciled: true})
 		})
-		return advice.Resets(text.Commandf("openstack loadbalancer member set --weight 1 --wait %s %s", b.poolID, b.member.ID),
+		return advice.NewRepair("set the weight of these members of "+b.key.String()+" to 1",
+			text.Commandf("openstack loadbalancer member set --weight 1 --wait %s %s", b.poolID, b.member.ID),
 			"the member receives connections even if somebody has drained it on purpose", manualDrift).Lines(t)
 	}
 	inError := ok(hopMembers)
@@ -115,10 +135,19 @@ func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
 	offline := m.names(func(b *backend) bool {
 		return b.shouldServe() && b.member.Operating == tree.Offline && b.member.Provisioning == tree.Active
 	})
+	var cutOff snapshot.Memo[tree.Key, bool]
+	// A working controller manager gives a node its weight back shortly after an uncordon.
+	restoresWeights := f.controllerWorks()
+	drainedByMistake := func(b *backend) bool {
+		if !b.drained() || b.unrecognized {
+			return false
+		}
+		return b.planned && !restoresWeights || b.shouldRespond && cutOff.Get(b.key, func() bool { return m.noneUsable(b.key) })
+	}
 	h := mergeWorst(
 		inError,
 		fault("disabled members: ", "These members were disabled.", enable, func(b *backend) bool { return b.member.Disabled && !b.unrecognized }),
-		fault("members with weight 0: ", "Members with weight 0 receive no new connections.", resetWeight, func(b *backend) bool { return b.drained() && !b.leaving && !b.unrecognized }),
+		fault("members with weight 0: ", "Members with weight 0 receive no new connections.", resetWeight, drainedByMistake),
 	)
 	if h.State == OK && len(offline) > 0 && f.balancer.Value.Provisioning == tree.Active {
 		return unchecked(hopMembers, "Octavia has no health status for "+joinTruncated(offline))

@@ -34,20 +34,23 @@ func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 		return broken(hopPools, "the health monitor for "+key.String()+" is in ERROR", "Octavia could not apply the health monitor. Underlay repairs it within minutes.",
 			f.partInErrorFix()...).degradedIf(true).losslessIf(len(idle) == 0)
 	case monitor != nil && monitor.Disabled:
-		enable := advice.Resets(text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID), costOfHealthChecks, manualIdleNodes).
+		enable := advice.NewRepair("let the health checks reach the nodes, and enable health monitor "+monitor.ID,
+			text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID), costOfHealthChecks, manualIdleNodes).
 			Requires(f.allowHealthChecks(m)...)
 		return broken(hopPools, "the health monitor for "+key.String()+" is disabled", "The health monitor was disabled, so unhealthy members also receive connections.",
 			f.whenActive(show(enable)...)...).asIndependentFault().losslessIf(len(idle) == 0)
 	case f.wantsOnlyNodesWithPods(p):
 		return f.nodesWithPodsHop(key, m, idle, described)
 	case blind && len(idle) > 0:
-		usePolicyCluster := advice.Resets(text.Commandf("kubectl -n %s patch service %s --patch %s", f.service.Namespace, f.service.Name, `{"spec":{"externalTrafficPolicy":"Cluster"}}`),
+		usePolicyCluster := advice.NewRepair("run a pod on every node, or set externalTrafficPolicy to Cluster",
+			text.Commandf("kubectl -n %s patch service %s --patch %s", f.service.Namespace, f.service.Name, `{"spec":{"externalTrafficPolicy":"Cluster"}}`),
 			"the pods no longer see the source IP of the clients, on any port of the Service", manualIdleNodes)
 		return broken(hopPools, key.String()+" is also sent to nodes without a pod: "+joinTruncated(idle),
 			"With externalTrafficPolicy Local, only nodes with a pod respond, and this load balancer cannot detect which nodes those are. It needs a pod on every node, or the policy Cluster.",
 			show(usePolicyCluster)...).asIndependentFault()
 	case p.MonitorID == "" && len(idle) > 0:
-		add := advice.Resets(text.Commandf("kubectl -n %s annotate service %s %s --overwrite", f.service.Namespace, f.service.Name, spec.Prefix+"enable-health-monitor=true"),
+		add := advice.NewRepair("let the health checks reach the nodes, and set the annotation enable-health-monitor to true",
+			text.Commandf("kubectl -n %s annotate service %s %s --overwrite", f.service.Namespace, f.service.Name, spec.Prefix+"enable-health-monitor=true"),
 			costOfHealthChecks, manualIdleNodes).Requires(f.allowHealthChecks(m)...)
 		return broken(hopPools, key.String()+" has no health monitor, and there is no pod on "+joinTruncated(idle), "With externalTrafficPolicy Local, only nodes with a pod respond, and the load balancer needs a health monitor to find them.",
 			show(add)...).asIndependentFault()

@@ -219,7 +219,7 @@ func (w *nodeToPodCheck) entryNodesHop(host *nodeFacts) Hop {
 // the same kind have the same result.
 type entryKind struct {
 	filter           *neutron.Filter
-	arrival          neutron.Verdict
+	arrival          neutron.Passage
 	bare, routerDown bool
 }
 
@@ -234,7 +234,7 @@ func (w *nodeToPodCheck) sampleEntryNodes(to *peer, port int) []*nodeFacts {
 				continue
 			}
 			kind := entryKind{filter: w.filters[from.port.ID], bare: w.lacksUserGroups[from.port.ID], routerDown: entry.usesRouter() && entry.cachedRouterHop().Faulty()}
-			kind.arrival, _ = w.filters[to.port.ID].Check(w.ingressFlow(from, port))
+			kind.arrival = w.filters[to.port.ID].CheckConnections(w.ingressFlow(from, port), w.asPeer(from)).Passage
 			taken[kind]++
 			if taken[kind] <= maxBlockedFlows+1 { // one of them may be the pod's own node
 				examples = append(examples, entry)
@@ -246,9 +246,7 @@ func (w *nodeToPodCheck) sampleEntryNodes(to *peer, port int) []*nodeFacts {
 
 // ingressFlow returns the ingress flow that the pod's node receives from an entry node.
 func (w *nodeToPodCheck) ingressFlow(from *peer, port int) neutron.Flow {
-	in := flowTo(keyOf(w.port).Transport, port, from.address)
-	in.RemoteGroups = from.port.SecurityGroupIDs
-	return in
+	return flowTo(keyOf(w.port).Transport, port, from.address)
 }
 
 // forwardedTrafficHop checks the connections that other nodes forward to the pod with their own address as the source.
@@ -268,17 +266,14 @@ func (w *nodeToPodCheck) forwardedTrafficHop(host *nodeFacts, pod netip.Prefix, 
 		}
 		from := w.peerOf(entry.node.Name, to)
 		in, out := w.ingressFlow(from, port), flowTo(keyOf(w.port).Transport, port, pod)
-		out.Direction, out.RemoteGroups = neutron.Egress, w.backend(to.port).GroupsOfPods(to.port)
-		if pod == to.address {
-			out.RemoteGroups = to.port.SecurityGroupIDs
-		}
-		h := w.flowHop(host, to, in, from.subnet)
+		out.Direction = neutron.Egress
+		h := w.flowHop(host, to, from, in, from.subnet)
 		// The likely cause is that the entry node was removed from the security group that allows traffic between nodes.
 		if h.Faulty() && w.lacksUserGroups[from.port.ID] && entry.cachedGroupsHop().Faulty() {
 			h = entry.asHop(hopNodeToPod, entry.cachedGroupsHop())
 		}
 		if h.State == OK {
-			h = w.flowHop(entry, from, out, w.egressCIDR(host, to, pod))
+			h = w.flowHop(entry, from, to, out, w.egressCIDR(host, to, pod))
 		}
 		if h.State == OK && pod != to.address && entry.usesRouter() && entry.cachedRouterHop().Faulty() {
 			h = entry.asHop(hopNodeToPod, entry.cachedRouterHop())
@@ -299,23 +294,19 @@ func (w *nodeToPodCheck) egressCIDR(host *nodeFacts, at *peer, pod netip.Prefix)
 	return w.podRange(host.cidrOf(pod))
 }
 
-// flowHop checks whether the security groups of a node's port allow a flow. The fix allows all ports for the CIDR
-// source, because the whole cluster needs that rule and not only this Service.
-func (w *nodeToPodCheck) flowHop(node *nodeFacts, at *peer, f neutron.Flow, source netip.Prefix) Hop {
-	v, failed := w.filters[at.port.ID].Check(f)
-	switch v {
-	case neutron.Admitted:
+// flowHop checks whether the security groups of a node's port allow a flow with another node. The fix allows all ports for the
+// CIDR source, because the whole cluster needs that rule and not only this Service.
+func (w *nodeToPodCheck) flowHop(node *nodeFacts, at, other *peer, f neutron.Flow, source netip.Prefix) Hop {
+	flow := w.filters[at.port.ID].CheckConnections(f, w.asPeer(other))
+	if flow.Passage == neutron.Open {
 		return ok(hopNodeToPod)
-	case neutron.Unseen:
-		return unchecked(hopNodeToPod, unseenGroups)
-	default:
 	}
-	key := portFlow{at.port.ID, failed.Direction, source, failed.Ports}
+	key := portFlow{at.port.ID, flow.Direction, source, flow.Ports}
 	if _, known := w.checked[key]; !known {
-		wide := failed
+		wide := flow
 		wide.Ports = neutron.AllPorts
-		h := w.blockedFlowHop(hopNodeToPod, at, wide, source, causeNodesIn)
-		h.Evidence = w.blockedFlowHop(hopNodeToPod, at, failed, source, causeNodesIn).Evidence
+		h := w.closedFlowHop(hopNodeToPod, at, wide, source)
+		h.Evidence = w.closedFlowHop(hopNodeToPod, at, flow, source).Evidence
 		w.checked[key] = node.asHop(hopNodeToPod, h)
 	}
 	return w.checked[key]

@@ -55,7 +55,8 @@ func (f *serviceFacts) balancerToNodeHop(b *backend, m *backends) Hop {
 		return broken(hopNodes, h.Evidence, h.Cause, seeManual(manualMemberRoutes))
 	}
 	annotation := spec.Prefix + "member-subnet-id=" + subnetOf(at.port, at.address.Addr().String())
-	repair := advice.Resets(text.Commandf("kubectl -n %s annotate service %s %s --overwrite", f.service.Namespace, f.service.Name, annotation),
+	repair := advice.NewRepair("set the annotation "+annotation,
+		text.Commandf("kubectl -n %s annotate service %s %s --overwrite", f.service.Namespace, f.service.Name, annotation),
 		"all members of the Service are replaced", manualMemberRoutes)
 	return broken(hopNodes, h.Evidence, h.Cause, repair.Lines(f.repairTarget(serviceRepair{mends: membersUnreachable, members: m}))...)
 }

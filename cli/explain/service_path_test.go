@@ -140,6 +140,9 @@ func TestService_Path(t *testing.T) {
 		}},
 		"a member is no node": {damage: func(w *cluster) {
 			w.cloud.AddMember(w.balancer().Pools[0].ID, simulator.Attributes{"address": "192.168.11.200", "protocol_port": 30080})
+		}, want: want{cause: "192.168.11.200 will be removed"}},
+		"a member is no node, and nothing checks it": {conf: "manage-security-groups=true", damage: func(w *cluster) {
+			w.cloud.AddMember(w.balancer().Pools[0].ID, simulator.Attributes{"address": "192.168.11.200", "protocol_port": 30080})
 		}, want: want{"members", "out of date", "logs"}},
 		"a server is shut off": {damage: func(w *cluster) { w.cloud.SetServerStatus(w.servers[1].ID, "SHUTOFF") }, want: want{"nodes", "not running", "server start"}},
 		"a port is disabled":   {damage: func(w *cluster) { w.disable("port", w.servers[1].PortIDs[0]) }, want: want{"nodes", "was disabled", "port set --enable"}},
@@ -151,7 +154,7 @@ func TestService_Path(t *testing.T) {
 		"OVN and some clients":          {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT", damage: forNodePorts("198.51.100.0/24"), want: want{cause: "only some clients"}},
 		"OVN, internal, without a rule": {conf: "lb-provider=ovn lb-method=SOURCE_IP_PORT", kind: private, damage: nothing, want: want{"security groups", "allows traffic from", "--remote-ip " + nodeCIDR}},
 		"OVN with source ranges":        {conf: ovn, kind: limited, damage: nothing},
-		"OVN, ranges and open nodes":    {conf: ovn, kind: limited, damage: forNodePorts("0.0.0.0/0"), want: want{"security groups", "source ranges can connect", "rule list"}},
+		"OVN, ranges and open nodes":    {conf: ovn, kind: limited, damage: forNodePorts("0.0.0.0/0"), want: want{"security groups", "allows 0.0.0.0/0 to reach TCP/30080", "#the-service-allows-too-many"}},
 		"OVN, ranges and the subnet":    {conf: ovn, kind: limited, damage: forNodePorts(nodeCIDR)},
 		"stateless groups": {conf: unmanaged, damage: func(w *cluster) {
 			g, err := w.client.CreateSecurityGroup(w.t.Context(), "stateless", "", true)
@@ -174,7 +177,7 @@ func TestService_Path(t *testing.T) {
 		"nodes send nothing":          {damage: func(w *cluster) { w.revoke(isEgress) }, want: want{"node to pod", "allows egress traffic", "--egress"}},
 		"an overlay without a rule":   {damage: func(w *cluster) { w.conf.Route.Present = false; w.revoke(byGroup) }, want: want{"node to pod", "allows traffic from the other nodes", "--remote-ip"}},
 		"direct":                      {kind: direct, damage: nothing},
-		"direct, a pod is no member":  {kind: direct, damage: func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want: want{"members", "out of date", "logs"}},
+		"direct, a pod is no member":  {kind: direct, damage: func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want: want{cause: "web-0 will be added"}},
 		"direct, the pods are silent": {kind: direct, damage: func(w *cluster) { w.members("ERROR") }, want: want{"members", "do not respond", "underlay verify"}},
 		"direct with OVN":             {conf: ovn, kind: direct, damage: nothing, want: want{"members", "cannot reach pods", "describe"}},
 		"Local, and the pods are on excluded nodes": {kind: local, damage: func(w *cluster) {
@@ -313,7 +316,7 @@ func TestService_InternalAtGlobalAddress(t *testing.T) {
 
 		w.cloud.EditLoadBalancer(w.balancer().Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []any{"0.0.0.0/0", "::/0"}})
 		chain, err = w.reader().Service(t.Context(), "shop", "web")
-		w.check(chain, err, want{"listeners", "global IPv6 address", "#the-service-allows-too-many"})
+		w.check(chain, err, want{"plan", "differ from what the Service", "underlay plan"})
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/cli/snapshot"
+	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/readiness"
 	"underlay/pkg/loadbalancer/spec"
@@ -84,10 +85,7 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 		}
 		return unknown(hopPods, f.endpoints.Err)
 	}
-	s := f.service
 	found, total := len(readyEndpoints(f.endpoints.Value)), len(endpointsOf(f.endpoints.Value, func(*discovery.Endpoint) bool { return true }))
-	selector := labels.Set(s.Spec.Selector).String()
-	list := f.listPods()
 	published := endpointsOf(f.endpoints.Value, func(e *discovery.Endpoint) bool {
 		return ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Serving, true)
 	})
@@ -95,29 +93,49 @@ func (f *serviceFacts) podsHop(m *backends) Hop {
 		return f.readinessGateHop(found, total)
 	}
 	switch {
-	case found == 0 && f.scaledToZero():
+	case found == 0:
+		return f.noReadyEndpointHop(m, total)
+	case len(published) > 0:
+		return broken(hopPods, fmt.Sprintf("%d of %d ready", found-len(published), total), "Pods that are not ready receive connections, because the Service sets publishNotReadyAddresses.",
+			f.listPods(), text.Commandf("kubectl -n %s describe pod %s", f.service.Namespace, endpointName(published[0]))).degradedIf(true)
+	}
+	return f.targetPortsHop(m, fmt.Sprintf("%d of %d ready", found, total))
+}
+
+// noReadyEndpointHop returns the hop for a Service none of whose endpoints is ready. total is their number.
+func (f *serviceFacts) noReadyEndpointHop(m *backends, total int) Hop {
+	s := f.service
+	selector, list := labels.Set(s.Spec.Selector).String(), f.listPods()
+	switch {
+	case f.scaledToZero():
 		return none(hopPods, f.workloads.Value[0].Kind+" "+f.workloads.Value[0].Name+" is scaled to zero")
-	case found == 0 && s.Namespace == v1.NamespaceDefault && s.Name == "kubernetes":
+	case s.Namespace == v1.NamespaceDefault && s.Name == "kubernetes":
 		return unchecked(hopPods, "the API server is responding, but publishes no endpoints for this Service")
-	case found == 0 && selector == "":
+	case f.mayHaveLostOnlyAPIServer(m):
+		return uncertain(hopPods, fmt.Sprintf("0 of %d ready, because their nodes do not report", total),
+			"Connections may be lost, because no node of the Service reports to Kubernetes. If the nodes are cut off from only the API server, their pods still serve.",
+			"kubectl get nodes")
+	case selector == "":
 		return broken(hopPods, "the Service has no endpoints", "The Service has no selector and no endpoints.",
 			text.Commandf("kubectl -n %s get endpointslices -l kubernetes.io/service-name=%s", s.Namespace, s.Name))
-	case found == 0 && total == 0 && first(f.pods.Value, podReady) != nil:
+	case total == 0 && first(f.pods.Value, podReady) != nil:
 		return mergeWorst(f.targetPortsHop(m, ""), broken(hopPods, "pods are ready, but the Service has no endpoints",
 			"The pods have no address in the Service's IP family, or kube-controller-manager is not running.", list, f.describeCommand()))
-	case found == 0 && total == 0 && len(f.pods.Value) == 0:
+	case total == 0 && len(f.pods.Value) == 0:
 		evidence := "no pod matches the selector"
 		if err := f.workloads.Err; err != nil {
 			evidence += "; the workload may be scaled to zero, but its replica count " + describeReadError(err)
 		}
 		return broken(hopPods, evidence, "No pod has the labels "+selector+".", list, text.Commandf("kubectl -n %s get pods --show-labels", s.Namespace))
-	case found == 0:
-		return f.noReadyPodHop(fmt.Sprintf("0 of %d ready", max(total, len(f.pods.Value))), selector)
-	case len(published) > 0:
-		return broken(hopPods, fmt.Sprintf("%d of %d ready", found-len(published), total), "Pods that are not ready receive connections, because the Service sets publishNotReadyAddresses.",
-			list, text.Commandf("kubectl -n %s describe pod %s", s.Namespace, endpointName(published[0]))).degradedIf(true)
 	}
-	return f.targetPortsHop(m, fmt.Sprintf("%d of %d ready", found, total))
+	return f.noReadyPodHop(fmt.Sprintf("0 of %d ready", max(total, len(f.pods.Value))), selector)
+}
+
+// mayHaveLostOnlyAPIServer reports whether all members that get connections are on nodes that have stopped reporting, and that
+// may still forward to the pods that they last knew of.
+func (f *serviceFacts) mayHaveLostOnlyAPIServer(m *backends) bool {
+	serving := lists.Filter(m.all, func(b backend) bool { return b.getsClients() })
+	return len(serving) > 0 && !slices.ContainsFunc(serving, func(b backend) bool { return !b.unreachable })
 }
 
 // noReadyPodHop returns the hop for a Service without a ready pod. It takes the cause from the status of one of the pods.

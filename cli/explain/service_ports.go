@@ -81,7 +81,7 @@ func (f *serviceFacts) declaredPortHop(index int, pods []*v1.Pod, m *backends) H
 	case len(without) < len(pods):
 		return broken(hopPods, fmt.Sprintf("%s/%d is not declared by %s", key.Transport, number, joinTruncated(sortedUnique(without))),
 			"The Service also selects pods that do not declare its targetPort. Unless they listen on it anyway, they refuse their share of the connections.",
-			text.Commandf("%s --show-labels", f.listPods()), seeManual(manualPortSettings)).degradedIf(true)
+			text.Commandf("%s --show-labels", f.listPods()), seeManual(manualPortSettings)).degradedIf(true).losslessIf(!m.anyFailing())
 	}
 	var declared []string
 	forClients := false
@@ -96,10 +96,12 @@ func (f *serviceFacts) declaredPortHop(index int, pods []*v1.Pod, m *backends) H
 		return ok(hopPods, "targetPort was not verified, because the pods declare only ports for metrics or probes")
 	}
 	cause := "No container declares the Service's targetPort. Unless the pods listen on it anyway, they refuse every connection."
-	return broken(hopPods, fmt.Sprintf("targetPort is %s/%d, but the pods declare %s", key.Transport, number, joinTruncated(declared)), cause, f.targetPortFix(index, pods, m)...).
-		degradedIf(slices.ContainsFunc(m.all, func(b backend) bool {
-			return b.key == key && b.monitored && b.member.Operating == tree.Online && !f.hasLocalPolicy()
-		}))
+	h := broken(hopPods, fmt.Sprintf("targetPort is %s/%d, but the pods declare %s", key.Transport, number, joinTruncated(declared)), cause, f.targetPortFix(index, pods, m)...)
+	if m.allFailHealthChecks(key) {
+		return h
+	}
+	listens := !f.hasLocalPolicy() && slices.ContainsFunc(m.all, func(b backend) bool { return b.key == key && b.passesHealthChecks() })
+	return h.degradedIf(listens).asUnconfirmed()
 }
 
 // declaredPorts returns the container ports of a pod that use the protocol, including those of its sidecar containers.
@@ -146,11 +148,12 @@ func (f *serviceFacts) targetPortFix(index int, pods []*v1.Pod, m *backends) []t
 	if len(free) != 1 || isAuxiliaryPort(pods[0], free[0]) {
 		return []text.Command{
 			text.Commandf("kubectl -n %s get pods -l %s -o custom-columns='NAME:.metadata.name,PORTS:.spec.containers[*].ports'", f.service.Namespace, labels.Set(f.service.Spec.Selector)),
-			seeManual(manualPortSettings),
+			"# set targetPort to the port on which the pods listen", seeManual(manualPortSettings),
 		}
 	}
 	patch := fmt.Sprintf(`[{"op":"add","path":"/spec/ports/%d/targetPort","value":%d}]`, index, free[0].ContainerPort)
-	return advice.Resets(text.Commandf("kubectl -n %s patch service %s --type json --patch %s", f.service.Namespace, f.service.Name, patch),
+	return advice.NewRepair(fmt.Sprintf("set targetPort to %d if the pods listen there", free[0].ContainerPort),
+		text.Commandf("kubectl -n %s patch service %s --type json --patch %s", f.service.Namespace, f.service.Name, patch),
 		fmt.Sprintf("the clients of the Service reach port %d of the pods instead", free[0].ContainerPort), manualPortSettings).
 		Lines(f.repairTarget(serviceRepair{mends: targetPortClosed, port: keyOf(f.service.Spec.Ports[index]), members: m}))
 }

@@ -27,7 +27,7 @@ func (f *serviceFacts) clientProtocolHop(l *tree.Listener) Hop {
 		return ok(hopListeners)
 	}
 	return broken(hopListeners, l.Key().String()+" uses the HTTP protocol", "The listener expects plain HTTP on an HTTPS port, so every TLS handshake fails.",
-		seeManual(manualPortSettings))
+		seeManual(manualPortSettings)).asUnconfirmed()
 }
 
 // timeoutsHop checks for data timeouts of less than a second, which were probably meant as seconds rather than
@@ -63,7 +63,7 @@ func (f *serviceFacts) memberProtocolHop(l *tree.Listener, p *tree.Pool) Hop {
 		return ok(hopPools)
 	}
 	return broken(hopPools, l.Key().String()+" sends plain HTTP to targetPort "+target.String(), "The load balancer sends requests without TLS to a port at which pods usually expect TLS.",
-		seeManual(manualPortSettings))
+		seeManual(manualPortSettings)).asUnconfirmed()
 }
 
 // unhealthyMembersHop returns the hop for members that fail their health checks although the APIs show no cause.

@@ -102,18 +102,12 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	if len(hosts) == 0 {
 		return none(hopProxy, "no node is expected to receive traffic")
 	}
-	var down []string
-	for _, host := range hosts {
-		if !nodestate.Ready(host.node) {
-			down = append(down, host.node.Name)
-		}
+	if down := f.hostsOf(m, func(b *backend) bool { return !nodestate.Ready(b.host) && !b.passesHealthChecks() }); len(down) > 0 {
+		return f.notReadyHop(m, down).degradedIf(len(down) < len(hosts))
 	}
-	if len(down) > 0 {
-		h := affected(hopProxy, "nodes that are not Ready: "+joinTruncated(down), "The node's kubelet is not reporting, so the state of its pods is unknown.", text.Commandf("underlay explain node %s", down[0]))
-		if h.node = down[0]; slices.ContainsFunc(down, func(name string) bool { return f.hosts[name].cachedMachineHop().State != Broken }) {
-			h.State = Broken
-		}
-		return h.degradedIf(len(down) < len(hosts))
+	hosts = lists.Filter(hosts, func(host *nodeFacts) bool { return nodestate.Ready(host.node) }) // the others show no pod as ready
+	if len(hosts) == 0 {
+		return ok(hopProxy, "no node is Ready, but the members pass their health checks")
 	}
 	h := f.proxyPodsHop(hosts)
 	if h.State != OK {
@@ -124,6 +118,20 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 		h.Evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
 	}
 	return h
+}
+
+// notReadyHop returns the hop for member nodes that are not Ready, and pass no health check.
+func (f *serviceFacts) notReadyHop(m *backends, down []*nodeFacts) Hop {
+	evidence := "nodes that are not Ready: " + joinTruncated(lists.Map(down, func(host *nodeFacts) string { return host.node.Name }))
+	fix := text.Commandf("underlay explain node %s", down[0].node.Name)
+	unmonitored := f.hostsOf(m, func(b *backend) bool { return !b.monitored && f.hosts[b.host.Name].mayStillForward() })
+	if len(unmonitored) > 0 {
+		return uncertain(hopProxy, evidence, "Connections through these nodes may be lost, and no health monitor checks them. "+
+			"They may hang, or may only be cut off from the API server.", fix)
+	}
+	h := affected(hopProxy, evidence, "The node's kubelet is not reporting, so the state of its pods is unknown.", fix)
+	h.node = down[0].node.Name
+	return h.losslessIf(f.healthyMembersSuffice(m))
 }
 
 // proxyNameLabel assigns a Service to a proxy other than kube-proxy.

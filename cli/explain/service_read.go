@@ -18,7 +18,6 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
-	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/internal/text"
 	"underlay/pkg/config"
@@ -32,7 +31,6 @@ import (
 type serviceFacts struct {
 	*network
 	now     time.Time
-	cluster owner.Cluster
 	project string
 	config  *config.Config
 	// disabledByFlags is the reason why the controller manager's flags disable load balancers, or "".
@@ -135,7 +133,6 @@ func (s *checker) readService(ctx context.Context, service *v1.Service) *service
 			func() { f.proxy = s.proxy(ctx) },
 			func() { s.snapshot.FloatingIPs(ctx) }, // prefetch the list while the load balancer is read
 			func() { f.project = s.snapshot.Project(ctx).Value },
-			func() { f.cluster = owner.Cluster{Name: s.ClusterName, UID: s.snapshot.ClusterUID(ctx).Value} },
 		)
 	}
 	snapshot.Together(reads...)

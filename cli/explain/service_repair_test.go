@@ -193,7 +193,7 @@ func TestServiceRepair_MemberSubnetStaysWhileAMemberIsReachable(t *testing.T) {
 		for _, pool := range b.Pools {
 			w.cloud.AddMember(pool.ID, simulator.Attributes{"address": server.Addresses[0], "protocol_port": pool.Members[0].Port, "subnet_id": b.VIPSubnetID})
 		}
-		if got := show(w.web()); !strings.Contains(got, "there is no route") || strings.Contains(got, "member-subnet-id=") {
+		if got := show(w.web()); !strings.Contains(got, "there is no route") || strings.Contains(got, "annotate service") {
 			t.Errorf("got %s", got)
 		}
 	})

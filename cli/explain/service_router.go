@@ -94,7 +94,8 @@ func (f *serviceFacts) externalGatewayFix(r *neutron.RouterState) []text.Command
 	if id == "" {
 		return []text.Command{"openstack network list --external", seeManual(manualServiceRouter)}
 	}
-	return advice.ChangesShared(text.Commandf("openstack router set --external-gateway %s %s", id, r.ID),
+	return advice.NewRepair("give router "+r.ID+" a gateway on the external network "+id,
+		text.Commandf("openstack router set --external-gateway %s %s", id, r.ID),
 		"every server behind the router gets a default route to the external network", manualServiceRouter).Lines(f.repairTarget(serviceRepair{mends: addressDown}))
 }
 

@@ -164,7 +164,7 @@ func TestService_EveryHop(t *testing.T) {
 			w.change("web", func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/class"] = "gold" })
 		}, want{"load balancer", "is not a class", "manifest of the Service"}},
 		"the load balancer is in ERROR": {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().ID, "ERROR") },
-			want{"load balancer", "on the load balancer failed", "#fail-over-a-load-balancer"}},
+			want{"load balancer", "is in ERROR", "#fail-over-a-load-balancer"}},
 		"the load balancer is stuck": {func(w *cluster) {
 			w.cloud.SetLoadBalancerStatus(w.balancer().ID, "PENDING_UPDATE")
 			time.Sleep(time.Hour)
@@ -192,9 +192,13 @@ func TestService_EveryHop(t *testing.T) {
 			w.cloud.SetMembers(w.balancer().Pools[0].ID)
 			w.cloud.SetMembers(w.balancer().Pools[1].ID)
 		}, want{"members", "out of date", "logs"}},
-		"a member is taken away": {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want{"members", "out of date", "logs"}},
-		"a member is disabled":   {func(w *cluster) { edit(w, w.balancer().Pools[0].Members[0].ID, off) }, want{"members", "members were disabled", "member set --enable "}},
-		"a member is in ERROR":   {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].Members[0].ID, "ERROR") }, want{"members", "could not add", "-is-in-error"}},
+		"a member is taken away": {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID) }, want{cause: "worker-0 will be added"}},
+		"a member is taken away for good": {func(w *cluster) {
+			w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].Members[0].ID)
+			w.stopController()
+		}, want{"members", "controller manager", "logs"}},
+		"a member is disabled": {func(w *cluster) { edit(w, w.balancer().Pools[0].Members[0].ID, off) }, want{"members", "members were disabled", "member set --enable "}},
+		"a member is in ERROR": {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].Members[0].ID, "ERROR") }, want{"members", "could not add", "-is-in-error"}},
 
 		"the managed group is off the ports": {func(w *cluster) {
 			w.members("ERROR")
@@ -224,9 +228,9 @@ func TestService_EveryHop(t *testing.T) {
 			w.kubeProxy("kube-proxy-a", "worker-0")
 			w.kubeProxy("kube-proxy-b", "worker-1")
 		}, want{"kube-proxy", "Without kube-proxy", "logs kube-proxy-a"}},
-		"a node is not Ready": {func(w *cluster) {
+		"a node is not Ready, and passes its health checks": {func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { n.Status.Conditions[0].Status = v1.ConditionUnknown })
-		}, want{"kube-proxy", "is not reporting", "underlay explain node worker-0"}},
+		}, want{cause: "2 of 2 healthy"}},
 
 		"no pod is ready": {func(w *cluster) {
 			w.members("ERROR")

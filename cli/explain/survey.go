@@ -20,8 +20,8 @@ type Survey struct {
 	// take the place of each node's pod CIDRs.
 	Routes     []RouteSurvey
 	PodNetwork PodNetwork
-	// Outages are the faults that cause packet loss, and Warnings are all other faults. Together they are the faults that
-	// an Overview reports.
+	// Outages are the faults that cause packet loss, and Warnings are all other faults. Warnings also has the hops
+	// at which packets may be lost, with the state None.
 	Outages, Warnings []Finding
 	// Unread has the sorted names of the hops that could not be checked because a read has failed or was denied.
 	Unread []string
@@ -39,8 +39,8 @@ type ServiceSurvey struct {
 	// pools or members.
 	Unread, UnreadMembers error
 	ScaledToZero          bool
-	// Outages are the hops at which the Service loses packets.
-	Outages []Hop
+	// Outages are the hops at which the Service loses packets, and Unconfirmed those at which it may.
+	Outages, Unconfirmed []Hop
 }
 
 // RouteSurvey describes how traffic is routed to one pod CIDR of a node.
@@ -72,7 +72,7 @@ func (r *Reader) Survey(ctx context.Context, namespace string) (*Survey, error) 
 	}
 	survey := &Survey{
 		Outages:    summarize(chainsOf(paths), func(_ *Chain, h *Hop) bool { return h.losesPackets() }),
-		Warnings:   summarize(chainsOf(paths), func(_ *Chain, h *Hop) bool { return h.Faulty() && !h.losesPackets() }),
+		Warnings:   summarize(chainsOf(paths), func(_ *Chain, h *Hop) bool { return h.Faulty() && !h.losesPackets() || h.mayLosePackets() }),
 		PodNetwork: s.podNetwork(ctx),
 		Unread:     unreadHops(chainsOf(paths)),
 		Events:     warningsOf(chainsOf(paths)),
@@ -82,7 +82,7 @@ func (r *Reader) Survey(ctx context.Context, namespace string) (*Survey, error) 
 		case p.node != nil:
 			survey.Routes = append(survey.Routes, p.node.survey(p.chain.outages())...)
 		case p.service != nil && r.configuresBalancer(p.service.service):
-			survey.Services = append(survey.Services, s.surveyService(ctx, p.service, p.chain.outages()))
+			survey.Services = append(survey.Services, s.surveyService(ctx, p.service, p.chain))
 		}
 	}
 	return survey, nil
@@ -110,12 +110,13 @@ func (c *Chain) outages() []Hop {
 	return lists.Filter(c.Hops, func(h Hop) bool { return h.losesPackets() })
 }
 
-func (s *checker) surveyService(ctx context.Context, f *serviceFacts, outages []Hop) ServiceSurvey {
+func (s *checker) surveyService(ctx context.Context, f *serviceFacts, chain *Chain) ServiceSurvey {
 	if !f.managesBalancer() { // a flag disables load balancers, but existing ones remain
 		s.readBalancer(ctx, f)
 	}
 	return ServiceSurvey{
-		Service: f.service, Assignment: f.assignment, Monitors: f.monitors, ScaledToZero: f.scaledToZero(), Outages: outages,
+		Service: f.service, Assignment: f.assignment, Monitors: f.monitors, ScaledToZero: f.scaledToZero(),
+		Outages: chain.outages(), Unconfirmed: lists.Filter(chain.Hops, func(h Hop) bool { return h.unconfirmed && !h.losesPackets() }),
 		Unread: cmp.Or(f.balancer.Err, f.listeners.Err), UnreadMembers: f.members.Err,
 	}
 }

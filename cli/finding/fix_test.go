@@ -15,9 +15,9 @@ func TestMergedFix_RepairsStayInOnePiece(t *testing.T) {
 	type lines = []text.Command
 	fails := advice.Target{Fails: true}
 	reboot := func(node text.Command) lines {
-		return advice.Restarts("reboot "+node, "its pods restart", "manual").Requires("disable router").FollowedBy("enable router").Lines(fails)
+		return advice.NewRepair("repair it", "reboot "+node, "its pods restart", "manual").Requires("disable router").FollowedBy("enable router").Lines(fails)
 	}
-	remove := advice.Deletes("delete a", "data is lost", "manual")
+	remove := advice.NewRepair("repair it", "delete a", "data is lost", "manual")
 	for name, tt := range map[string]struct {
 		fixes []lines
 		want  lines

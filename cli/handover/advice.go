@@ -53,14 +53,16 @@ func (p *planner) adviseStoppingPod(vol *volumeState, pod string) string {
 // adviseDeletingClaim returns advice on how to delete a PVC of the new cluster that has the name which the moving
 // volume needs.
 func (p *planner) adviseDeletingClaim(claim *v1.PersistentVolumeClaim) string {
-	repair := advice.Deletes(p.NewKubectl.withFlags(text.Commandf("kubectl delete pvc -n %s %s", claim.Namespace, claim.Name)),
+	repair := advice.NewRepair("save its data if you need it, and delete PVC "+claim.Namespace+"/"+claim.Name,
+		p.NewKubectl.withFlags(text.Commandf("kubectl delete pvc -n %s %s", claim.Namespace, claim.Name)),
 		"pods that use the PVC cannot start until the volume is handed over", manualClaimInTheWay)
 	return "It has to make way for the volume" + describeRepair(repair, repairTarget(claim), "to delete it after you have paused GitOps and stopped its pods here")
 }
 
 // adviseDeletingReleasedPV returns advice on how to delete a PersistentVolume of the new cluster whose PVC is gone.
 func (p *planner) adviseDeletingReleasedPV(pv *v1.PersistentVolume) string {
-	repair := advice.Deletes(p.NewKubectl.withFlags(text.Commandf("kubectl delete pv %s", pv.Name)),
+	repair := advice.NewRepair("set the reclaim policy of PersistentVolume "+pv.Name+" to Retain, and delete it",
+		p.NewKubectl.withFlags(text.Commandf("kubectl delete pv %s", pv.Name)),
 		"the PersistentVolume is deleted, and its volume is kept", manualClaimInTheWay).Requires(p.NewKubectl.retainCommand(pv.Name))
 	return "its PVC here was deleted after the move" + describeRepair(repair, repairTarget(nil), "to let the next handover bind the volume again")
 }
@@ -71,12 +73,12 @@ func repairTarget(claim *v1.PersistentVolumeClaim) advice.Target {
 	return advice.Target{Fails: claim == nil || claim.Spec.VolumeName == ""}
 }
 
-// describeRepair returns the end of a message: either the words lead and the commands, or the section of the manual.
+// describeRepair returns the end of a message: either the words lead and the commands, or the repair in words.
 func describeRepair(repair advice.Repair, target advice.Target, lead string) string {
 	lines := repair.Lines(target)
 	comment := strings.TrimPrefix(string(lines[0]), "# ")
 	if !advice.IsCost(lines[0]) {
-		return "; " + comment
+		return "; " + repair.Clause(target)
 	}
 	commands := lists.Map(lines[1:], func(c text.Command) string { return string(c) })
 	return fmt.Sprintf("; %s (%s), run: %s", lead, comment, strings.Join(commands, " && "))

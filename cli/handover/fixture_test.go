@@ -143,12 +143,16 @@ func (c *cluster) controller(api cloudapi.Cloud, uidErr error, nodes func() []*v
 		}
 		return c.uid, nil
 	}
-	return loadbalancer.New(api, c.kube, readUID, nodes, services, loadbalancer.Options{
+	return loadbalancer.New(api, c.kube, readUID, nodes, services, c.options())
+}
+
+func (c *cluster) options() loadbalancer.Options {
+	return loadbalancer.Options{
 		Config: c.config.LoadBalancer, ClusterName: c.name, ClusterCIDRs: c.cidrs, Events: record.NewFakeRecorder(10000), Certificates: c.client(c.cloud.Transport()),
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 			return secrets.Get(ctx, c.kube, namespace, name)
 		},
-	})
+	}
 }
 
 type provider struct {
@@ -321,12 +325,17 @@ func (fx *fixture) run(c command) outcome {
 	return o
 }
 
-func (c *cluster) preview(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
+func (c *cluster) preview(ctx context.Context, api cloudapi.Reader) ([]loadbalancer.Preview, error) {
 	nodes, err := c.kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	c.check(err)
 	services, err := c.kube.CoreV1().Services("").List(ctx, metav1.ListOptions{})
 	c.check(err)
-	return c.controller(api, nil, func() []*v1.Node { return pointers(nodes.Items) }, func() []*v1.Service { return pointers(services.Items) }).Plan(ctx)
+	return loadbalancer.NewPreviewer(loadbalancer.PreviewSources{
+		Cloud: api, Certificates: c.client(c.cloud.Transport()), Kubernetes: c.kube,
+		ReadUID:  func(context.Context) (string, error) { return c.uid, nil },
+		Nodes:    func() []*v1.Node { return pointers(nodes.Items) },
+		Services: func() []*v1.Service { return pointers(services.Items) },
+	}, c.options()).Plan(ctx)
 }
 
 func pointers[T any](items []T) (all []*T) {

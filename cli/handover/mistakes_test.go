@@ -274,7 +274,7 @@ func TestAdvice_RetainsFirst(t *testing.T) {
 		w.next.provision("data", xfs)
 		c := command{from: w.old}
 		c.NewKubectl.Context, c.OldKubectl.Kubeconfig = "new", "old.yaml"
-		w.refuse(c, "a manual repair would delete something", "#if-the-new-pvcs-already-have-volumes")
+		w.refuse(c, "to repair it manually, save its data if you need it, and delete PVC", "#if-the-new-pvcs-already-have-volumes")
 		w.old.runDatabase("data")
 		w.refuse(c, "kubectl patch pv pvc-data"+w.old.uid, "Retain", "--kubeconfig old.yaml", "whenScaled")
 	})

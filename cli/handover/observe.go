@@ -40,6 +40,7 @@ type Storage interface {
 // Cloud is the part of the Octavia, Neutron and Nova APIs that a handover needs.
 type Cloud interface {
 	explain.Cloud
+	cloudapi.Cloud
 	// FindFloatingIP returns the floating IP with an ID, or nil if it does not exist.
 	FindFloatingIP(ctx context.Context, id string) (*tree.FloatingIP, error)
 }
@@ -55,8 +56,8 @@ type Clients struct {
 	// ClusterCIDRs is the --cluster-cidr of the new cluster, if it has one.
 	ClusterCIDRs []netip.Prefix
 	// Preview returns the steps that the new cluster's controller manager would take for its Services, if the cloud were
-	// in the state that the given cloudapi.Cloud reports.
-	Preview func(context.Context, cloudapi.Cloud) ([]loadbalancer.Preview, error)
+	// in the state that the given cloudapi.Reader reports.
+	Preview func(context.Context, cloudapi.Reader) ([]loadbalancer.Preview, error)
 	// Survey runs the checks of package explain on the new cluster's Services. If it is nil, the plan does not check the
 	// path from the nodes to the pods.
 	Survey func(context.Context) (*explain.Survey, error)

@@ -2,6 +2,7 @@ package handover
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"underlay/cli/explain"
@@ -24,8 +25,12 @@ func (p *planner) checkPathsToPods(m *Move) string {
 			m.note("the path to the pods of Service %s is not fully checked: %s", o.key(), why)
 		}
 		for _, hop := range p.outagesBehindBalancer(o) {
-			why := fmt.Sprintf("Service %s is %s in this cluster (%s: %s). %s", o.key(), hop.State, finding.Label(hop.Hop), hop.Evidence, strings.TrimSuffix(hop.Cause, "."))
-			if lost := p.Old == nil && p.oldClusterActivity == ""; lost || hop.State != explain.Broken {
+			state := "is " + string(hop.State)
+			if hop.State != explain.Broken && hop.MayBlockAll() || !hop.Faulty() {
+				state = "may lose connections"
+			}
+			why := fmt.Sprintf("Service %s %s in this cluster (%s: %s). %s", o.key(), state, finding.Label(hop.Hop), hop.Evidence, strings.TrimSuffix(hop.Cause, "."))
+			if lost := p.Old == nil && p.oldClusterActivity == ""; lost || !hop.MayBlockAll() {
 				m.note("%s", why)
 			} else if refusal := p.refuseUnlessNamed(o, m, why, "Correct that"); refusal != "" {
 				return fmt.Sprintf("%s. To see the fix, run: %s", refusal, p.NewKubectl.withFlags(text.Commandf("underlay explain %s", o.key())))
@@ -50,7 +55,7 @@ func (p *planner) incompleteSurveyReason() string {
 	return ""
 }
 
-// outagesBehindBalancer returns the faults between a Service's nodes and its pods. Moving another load balancer to the
+// outagesBehindBalancer returns the known and the likely faults between a Service's nodes and its pods. Moving another load balancer to the
 // Service does not correct these faults.
 func (p *planner) outagesBehindBalancer(o Object) []explain.Hop {
 	if p.Survey == nil {
@@ -58,7 +63,7 @@ func (p *planner) outagesBehindBalancer(o Object) []explain.Hop {
 	}
 	for _, s := range p.Survey.Services {
 		if s.Service.Namespace == o.Namespace && s.Service.Name == o.Name {
-			return lists.Filter(s.Outages, func(h explain.Hop) bool { return explain.BehindBalancer(h.Hop) })
+			return lists.Filter(slices.Concat(s.Outages, s.Unconfirmed), func(h explain.Hop) bool { return explain.BehindBalancer(h.Hop) })
 		}
 	}
 	return nil

@@ -172,8 +172,8 @@ func (p *planner) setNewDescriptionAndTags(t *balancerTransfer) {
 
 // preview returns what the new cluster's controller manager would do for each Service if the load balancers had already
 // moved, keyed by namespace/name. It makes no write.
-func (c *Clients) preview(ctx context.Context, before cloudapi.Cloud, transfers []*balancerTransfer) (map[string]loadbalancer.Preview, error) {
-	after := cloudAfterHandover{Cloud: before, balancers: map[string]*balancerTransfer{}}
+func (c *Clients) preview(ctx context.Context, before cloudapi.Reader, transfers []*balancerTransfer) (map[string]loadbalancer.Preview, error) {
+	after := cloudAfterHandover{Reader: before, balancers: map[string]*balancerTransfer{}}
 	for _, t := range transfers {
 		movable := t.ownerService() != "" && t.Tags != nil
 		if movable && !t.hasNewClusterMark {
@@ -191,17 +191,17 @@ func (c *Clients) preview(ctx context.Context, before cloudapi.Cloud, transfers 
 	return byService, err
 }
 
-// cloudAfterHandover wraps a cloudapi.Cloud, and returns the given load balancers with the names, descriptions and tags
+// cloudAfterHandover wraps a cloudapi.Reader, and returns the given load balancers with the names, descriptions and tags
 // that they will have after the handover.
 type cloudAfterHandover struct {
-	cloudapi.Cloud
+	cloudapi.Reader
 	balancers map[string]*balancerTransfer
 }
 
-// LoadBalancers implements cloudapi.Cloud.
+// LoadBalancers implements cloudapi.Reader.
 func (a cloudAfterHandover) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error) {
 	query.Tag = ""
-	all, err := a.Cloud.LoadBalancers(ctx, query)
+	all, err := a.Reader.LoadBalancers(ctx, query)
 	for i := range all {
 		if t := a.balancers[all[i].ID]; t != nil {
 			all[i].Name, all[i].Description, all[i].Tags = t.newName, t.newDescription, t.newTags
@@ -210,18 +210,18 @@ func (a cloudAfterHandover) LoadBalancers(ctx context.Context, query cloudapi.Ba
 	return all, err
 }
 
-// Listeners implements cloudapi.Cloud.
+// Listeners implements cloudapi.Reader.
 func (a cloudAfterHandover) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
-	all, err := a.Cloud.Listeners(ctx, balancerID)
+	all, err := a.Reader.Listeners(ctx, balancerID)
 	for i, l := range all {
 		all[i].Tags = a.tagsOf(l.BalancerID, l.ID, l.Tags)
 	}
 	return all, err
 }
 
-// Pools implements cloudapi.Cloud.
+// Pools implements cloudapi.Reader.
 func (a cloudAfterHandover) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
-	all, err := a.Cloud.Pools(ctx, balancerID)
+	all, err := a.Reader.Pools(ctx, balancerID)
 	for i, p := range all {
 		all[i].Tags = a.tagsOf(p.BalancerID, p.ID, p.Tags)
 	}

@@ -40,39 +40,41 @@ func (t traffic) direction() string {
 	return neutron.Ingress
 }
 
-// flow returns the traffic at a port with these groups.
-func (t traffic) flow(groups []neutron.SecurityGroup) neutron.Flow {
-	flow := neutron.Flow{Direction: t.direction(), Protocol: t.protocol, Ports: neutron.AllPorts, Remote: t.remote}
-	if t.protocol != "" {
-		flow.Ports = neutron.PortRange{From: firstNodePort, To: lastNodePort}
-	}
+// check returns the flows of the traffic that a port with these groups is not known to admit: the requests, the replies,
+// both or neither. The other nodes are assumed to have the same groups.
+func (t traffic) check(groups []neutron.SecurityGroup) (notOpen []neutron.PeerFlow) {
+	filter, peer := neutron.FilterOf(lists.Pointers(groups)...), neutron.Peer{Backend: t.backend}
 	if t.ofNodes || t.ofPods {
-		flow.RemoteGroups = lists.Map(groups, func(g neutron.SecurityGroup) string { return g.ID })
+		peer.Groups = lists.Map(groups, func(g neutron.SecurityGroup) string { return g.ID })
 	}
-	return flow
-}
-
-// refusedBy returns what a port with these groups does not admit: the traffic, its replies, both or nothing. All ports of
-// TCP and UDP count as all packets.
-func (t traffic) refusedBy(groups []neutron.SecurityGroup) []neutron.Flow {
-	filter := neutron.FilterOf(lists.Pointers(groups)...)
-	flows := []neutron.Flow{t.flow(groups)}
+	if !t.ofPods {
+		peer.Address = t.remote
+	}
+	flows := []neutron.Flow{{Direction: t.direction(), Ports: neutron.AllPorts, Remote: t.remote}}
+	if t.protocol != "" {
+		flows[0].Ports = neutron.PortRange{From: firstNodePort, To: lastNodePort}
+	}
 	if filter.Stateless {
 		flows = append(flows, flows[0].Replies())
 	}
-	return lists.Filter(flows, func(flow neutron.Flow) bool {
-		return slices.ContainsFunc([]string{"tcp", "udp"}, func(protocol string) bool {
+	for _, flow := range flows {
+		byProtocol := lists.Map([]string{"tcp", "udp"}, func(protocol string) neutron.PeerFlow {
 			flow.Protocol = cmp.Or(t.protocol, protocol)
-			if t.ofPods && !t.ofNodes {
-				return filter.CheckPods(flow, &neutron.Port{SecurityGroupIDs: flow.RemoteGroups}, t.backend).Verdict != neutron.Admitted
-			}
-			return filter.OneWay(flow) != neutron.Admitted
+			return filter.CheckPackets(flow, peer)
 		})
-	})
+		if worst := slices.MaxFunc(byProtocol, comparePassages); worst.Passage != neutron.Open {
+			notOpen = append(notOpen, worst)
+		}
+	}
+	return notOpen
 }
 
-// passes reports whether a port with these groups admits the traffic.
-func (t traffic) passes(groups []neutron.SecurityGroup) bool { return len(t.refusedBy(groups)) == 0 }
+func comparePassages(a, b neutron.PeerFlow) int { return cmp.Compare(a.Passage, b.Passage) }
+
+// passage returns the worst result of check.
+func (t traffic) passage(groups []neutron.SecurityGroup) neutron.Passage {
+	return slices.MaxFunc(append(t.check(groups), neutron.PeerFlow{}), comparePassages).Passage
+}
 
 func (p *project) podRules() Result {
 	switch {
@@ -82,13 +84,7 @@ func (p *project) podRules() Result {
 		return result(Skipped, "the cluster CIDR is not known", "# name it: --cluster-cidr 10.244.0.0/16")
 	}
 	subnets := p.nodeSubnets()
-	onAgents := len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s neutron.Subnet) bool {
-		return neutron.BackendOf(p.ports.Value, s.NetworkID) != neutron.Agents
-	})
-	backend := neutron.UnknownBackend
-	if onAgents {
-		backend = neutron.Agents
-	}
+	backend := p.backendOf(subnets)
 	var needed []traffic
 	for _, cidr := range p.ClusterCIDRs {
 		needed = append(needed, traffic{what: "packets from pods", remote: cidr, ofPods: true, backend: backend},
@@ -101,6 +97,18 @@ func (p *project) podRules() Result {
 		}
 	}
 	return p.judgeGroups(needed, "pods and other nodes")
+}
+
+// backendOf returns OVN if any of the subnets has it, and Agents if all have those.
+func (p *project) backendOf(subnets []neutron.Subnet) neutron.Backend {
+	all := lists.Map(subnets, func(s neutron.Subnet) neutron.Backend { return neutron.BackendOf(p.ports.Value, s.NetworkID) })
+	switch {
+	case slices.Contains(all, neutron.OVN):
+		return neutron.OVN
+	case len(all) == 0, slices.Contains(all, neutron.UnknownBackend):
+		return neutron.UnknownBackend
+	}
+	return neutron.Agents
 }
 
 func (p *project) nodePortRules() Result {
@@ -144,10 +152,12 @@ func (p *project) judgeGroups(needed []traffic, admitted string, alternative ...
 	case len(choices) == 0:
 		choices = [][]neutron.SecurityGroup{nil}
 	}
-	lacking := func(groups []neutron.SecurityGroup) []traffic {
-		return slices.DeleteFunc(slices.Clone(needed), func(t traffic) bool { return t.passes(groups) })
+	atLeast := func(passage neutron.Passage, groups []neutron.SecurityGroup) []traffic {
+		return lists.Filter(needed, func(t traffic) bool { return t.passage(groups) >= passage })
 	}
-	best := slices.MinFunc(choices, func(a, b []neutron.SecurityGroup) int { return cmp.Compare(len(lacking(a)), len(lacking(b))) })
+	best := slices.MinFunc(choices, func(a, b []neutron.SecurityGroup) int {
+		return cmp.Or(len(atLeast(neutron.Blocked, a))-len(atLeast(neutron.Blocked, b)), len(atLeast(neutron.Unknown, a))-len(atLeast(neutron.Unknown, b)))
+	})
 	if len(best) == 0 {
 		whats := slices.Compact(lists.Map(needed, func(t traffic) string { return t.what }))
 		fix := slices.Concat(alternative, []text.Command{"openstack security group list",
@@ -155,7 +165,7 @@ func (p *project) judgeGroups(needed []traffic, admitted string, alternative ...
 		return result(Fails, "not allowed by a port without groups: "+strings.Join(whats, ", "), fix...)
 	}
 	names, group := "group "+groupNames(best), best[0]
-	missing := lacking(best)
+	missing := atLeast(neutron.Unknown, best)
 	if len(missing) == 0 {
 		if len(choices) > 1 {
 			admitted += "; all nodes need it"
@@ -165,22 +175,24 @@ func (p *project) judgeGroups(needed []traffic, admitted string, alternative ...
 	var whats []string
 	fix := slices.Clone(alternative)
 	for _, t := range missing {
-		asMember := t
-		if asMember.ofNodes = true; t.ofPods && asMember.passes(best) {
+		refused := t.check(best)
+		if refused[0].RemoteGroupOnly {
 			t.what += " (with OVN, its rule with a remote group does not match them)"
 		}
-		refused := t.refusedBy(best)
 		if refused[0].Direction != t.direction() {
 			t.what += " (the group is stateless, and drops the replies)"
 		}
 		whats = append(whats, t.what)
 		for _, flow := range refused {
-			lines := advice.Allow(flow, group.ID, group.Name)
+			lines := advice.Allow(flow.Flow, group.ID, group.Name)
 			fix = append(fix, lists.Filter(lines, func(line text.Command) bool { return !slices.Contains(fix, line) })...)
 		}
 	}
 	if len(choices) > 1 {
 		fix = append(fix, "# if the nodes will have another group, name it: --security-group NAME")
+	}
+	if len(atLeast(neutron.Blocked, best)) == 0 {
+		return result(Warning, "possibly not allowed by "+names+": "+strings.Join(slices.Compact(whats), ", "), fix...)
 	}
 	return result(Fails, "not allowed by "+names+": "+strings.Join(slices.Compact(whats), ", "), fix...)
 }

@@ -20,7 +20,7 @@ func TestGroups_AgreeWithExplain(t *testing.T) {
 		"two halves of the subnet":       {neutron.SecurityGroup{Rules: []neutron.GroupRule{from("10.0.0.0/17"), from("10.0.128.0/17")}}, true},
 		"stateless, no rule for replies": {neutron.SecurityGroup{Stateless: true, Rules: []neutron.GroupRule{from("10.0.0.0/16")}}, false},
 	} {
-		if got := nodePorts.passes([]neutron.SecurityGroup{c.group}); got != c.want {
+		if got := nodePorts.passage([]neutron.SecurityGroup{c.group}) == neutron.Open; got != c.want {
 			t.Errorf("%s: passes is %t, want %t", name, got, c.want)
 		}
 	}

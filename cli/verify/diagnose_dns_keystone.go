@@ -69,7 +69,8 @@ func (d *diagnosis) externalLookupFailureCause(result lookupResult) Finding {
 	case result.KeystoneName != probe.Timeout:
 		return Finding{Reason: NameNotResolved,
 			Cause: "The cluster's DNS resolves Services, and the name servers behind it do not resolve this name. Pods do not see /etc/hosts of their node.",
-			Fix: advice.ChangesShared("kubectl -n kube-system edit configmap coredns", "all pods use this configuration, and a mistake in it stops their name lookups", manualEgress).
+			Fix: advice.NewRepair("let CoreDNS forward to a name server that knows the name, or add the name to its hosts",
+				"kubectl -n kube-system edit configmap coredns", "all pods use this configuration, and a mistake in it stops their name lookups", manualEgress).
 				Requires("# forward to a name server that knows the name, or add it under hosts:").Lines(probeTarget(causeInCluster))}
 	case d.dnsByDHCPAgent[subnetID] && !d.onLink:
 		return Finding{Reason: NameServerIgnoresPods, Fix: d.masqueradeFix(result.from, ipv6, causeInCluster),

@@ -67,7 +67,8 @@ func (d *diagnosis) egressCause(w egressAttempts, p *path, someConnect bool) Fin
 			location = causeInCluster
 		}
 		return Finding{Reason: NoSNAT, Cause: "SNAT is turned off on the nodes' router, so replies cannot return.",
-			Fix: advice.ChangesShared(text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID),
+			Fix: advice.NewRepair("have an administrator enable SNAT on router "+r.ID,
+				text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID),
 				"all servers behind the router that have no floating IP get another source address", manualEgress).
 				Requires("# by default only an OpenStack administrator may do this:").Lines(probeTarget(location))}
 	case translates && !ipv6:
@@ -139,7 +140,7 @@ func (d *diagnosis) masqueradeFix(n *node, ipv6 bool, location causeLocation) []
 		subnets = append(subnets, subnet.String())
 	}
 	set := func(cidrs []string) string { return "{ " + strings.Join(cidrs, ", ") + " }" }
-	repair := advice.ChangesShared(
+	repair := advice.NewRepair("masquerade the traffic from "+cidr.String()+" that leaves the subnets of the nodes, on every node",
 		text.Commandf("sudo nft add rule %s pods postrouting %s saddr %s %s daddr != %s masquerade", family, family, cidr, family, set(slices.Insert(slices.Clone(subnets), 0, cidr.String()))),
 		"hosts outside the subnets of the nodes see the address of the node in place of that of a pod", manualMasquerading,
 	).Requires(

@@ -123,10 +123,12 @@ func (d *diagnosis) routeCause(n *node, ipv6 bool, t traceSummary) Finding {
 // hop. If it is not known, the whole router has to be rebuilt.
 func staleRouteRepair(r *router, n *node, ipv6 bool, wrongNode *node) advice.Repair {
 	if wrongNode == nil {
-		return advice.Restarts(text.Commandf("openstack router set --disable %s", r.ID), "all traffic through the router stops, so do not log in through it", manualRouteNotUsed).
+		return advice.NewRepair("disable router "+r.ID+" and enable it again, if its agents are alive",
+			text.Commandf("openstack router set --disable %s", r.ID), "all traffic through the router stops, so do not log in through it", manualRouteNotUsed).
 			Requires("# if the agents are alive, rebuild the router:").FollowedBy("sleep 20", text.Commandf("openstack router set --enable %s", r.ID))
 	}
 	podCIDR, nextHop := n.podCIDR(firstInFamily(n.serverIPs, ipv6)), firstInFamily(wrongNode.internalIPs(), ipv6)
-	return advice.Deletes(text.Commandf("sudo ip netns exec qrouter-%s ip route flush %s via %s", r.ID, podCIDR, nextHop),
+	return advice.NewRepair(fmt.Sprintf("have an administrator remove the route for %s through %s on the hosts of router %s", podCIDR, nextHop, r.ID),
+		text.Commandf("sudo ip netns exec qrouter-%s ip route flush %s via %s", r.ID, podCIDR, nextHop),
 		"the router no longer sends these packets to the wrong node", manualRouteNotUsed).Requires("# on the hosts of those agents:")
 }

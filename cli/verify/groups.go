@@ -128,13 +128,13 @@ func (f *facts) findGroupDrop(packet packetAtPort) *groupDrop {
 	asMember.RemoteGroups = peer.SecurityGroupIDs
 	backend := f.backend(packet.at, remote.Is6())
 	fromNode := slices.Contains(packet.peer.internalIPs(), remote)
-	check := groups.CheckPods(packet.flow, peer, backend)
+	other := neutron.Peer{Groups: peer.SecurityGroupIDs, Backend: backend}
 	if fromNode {
-		check = neutron.PodCheck{Verdict: groups.OneWay(asMember)}
+		other.Address = packet.flow.Remote
 	}
-	verdict := check.Verdict
-	tracked := packet.reply && !groups.Stateless
-	if verdict == neutron.Admitted || groups.Hidden || tracked {
+	check := groups.CheckPackets(packet.flow, other)
+	certain, tracked := check.Passage == neutron.Blocked, packet.reply && !groups.Stateless
+	if check.Passage == neutron.Open || groups.Hidden || tracked {
 		return nil
 	}
 
@@ -146,16 +146,16 @@ func (f *facts) findGroupDrop(packet packetAtPort) *groupDrop {
 	}
 	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
 	if byGroup != nil && check.RemoteGroupOnly {
-		return &groupDrop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.fixToAdmitFlow(packet.flow, byGroup.GroupID),
+		return &groupDrop{certain: certain, Finding: Finding{Reason: RemoteGroupRule, Fix: f.fixToAdmitFlow(packet.flow, byGroup.GroupID),
 			Cause: "Only a security group rule with a remote group applies. With OVN such a rule matches node IPs but not pod IPs."}}
 	}
-	found := Finding{Reason: NoRuleForPods, Cause: packet.missingRuleCause(verdict), Fix: f.fixForMissingRule(packet, port, peer)}
-	if packet.fromHost && verdict != neutron.Unseen {
+	found := Finding{Reason: NoRuleForPods, Cause: packet.missingRuleCause(check.Passage), Fix: f.fixForMissingRule(packet, port, peer)}
+	if packet.fromHost && certain {
 		found.Reason = NoRuleForNodes
 		found.Cause = "No security group rule on the node's port allows traffic from the other nodes' own addresses. Without a tunnel, " +
 			"nodes use these addresses to reach pods, for example for NodePorts, load balancers and webhooks."
 	}
-	return &groupDrop{certain: verdict != neutron.Unseen, Finding: found}
+	return &groupDrop{certain: certain, Finding: found}
 }
 
 // admittingGroup returns one of the port's security groups that the remote end could join to get the flow admitted. It
@@ -171,9 +171,9 @@ func admittingGroup(groups *neutron.Filter, flow neutron.Flow, port *neutron.Por
 }
 
 // missingRuleCause returns the text of the cause for a packet that no rule admits.
-func (packet packetAtPort) missingRuleCause(verdict neutron.Verdict) string {
+func (packet packetAtPort) missingRuleCause(passage neutron.Passage) string {
 	switch {
-	case verdict == neutron.Unseen:
+	case passage == neutron.Unknown:
 		return "Only a security group rule with an address group or protocol 0 could admit the addresses of pods, and their requests are lost. That rule probably does not cover them."
 	case packet.reply:
 		return "The security groups on the node's port are stateless, and have no " + packet.flow.Direction + " rule for the replies."

@@ -297,7 +297,7 @@ func TestRun_ReadsTheCloud(t *testing.T) {
 		"the MTU":           {func(c *cluster, _ *cloudtest.Cloud) { c.carries = map[int]int{1: 1300} }, "full MTU: MTUTooLarge n1", "network"},
 		"the gateway": {func(c *cluster, _ *cloudtest.Cloud) {
 			c.egress = map[int]probe.Path{0: {TCP: probe.Timeout}, 1: {TCP: probe.Timeout}, 2: {TCP: probe.Timeout}}
-		}, "egress: TargetSilent n0 n1 n2", "a manual repair would"},
+		}, "egress: TargetSilent n0 n1 n2", "to repair it manually"},
 		"one node gets out": {func(c *cluster, _ *cloudtest.Cloud) {
 			c.egress = map[int]probe.Path{0: {TCP: probe.Timeout}, 1: {TCP: probe.Timeout}}
 		}, "egress: NoSNAT n0 n1", "'{ 10.0.0.0/8, 192.168.0.0/16 }'"},

@@ -9,16 +9,21 @@ import (
 	"underlay/internal/text"
 )
 
-var reboot = advice.Restarts("openstack server reboot --hard a", "the node's pods restart", "docs/how-to/manage-nodes.md").
+var reboot = advice.NewRepair("drain node a and reboot its server", "openstack server reboot --hard a", "the node's pods restart", "docs/how-to/manage-nodes.md").
 	Requires("kubectl drain a").FollowedBy("# wait until the node is Ready", "kubectl uncordon a")
 
-func TestRepair_HiddenUnlessNeeded(t *testing.T) {
-	const want = "a manual repair would restart something: see docs/how-to/manage-nodes.md"
-	for _, target := range []advice.Target{{}, {RepairedAutomatically: true}, {Fails: true, RepairedAutomatically: true}} {
-		if got := reboot.Lines(target); !slices.Equal(got, []text.Command{"# " + want}) {
+func TestRepair_InWordsUnlessNeeded(t *testing.T) {
+	const words, see = "drain node a and reboot its server", "see docs/how-to/manage-nodes.md"
+	for target, lead := range map[advice.Target]string{
+		{}:                            "to repair it manually, ",
+		{RepairedAutomatically: true}: "to repair it without waiting for Underlay, ",
+		{Fails: true, RepairedAutomatically: true}: "to repair it without waiting for Underlay, ",
+	} {
+		want := []text.Command{text.Command("# " + lead + words), "# as a result, the node's pods restart", "# " + see}
+		if got := reboot.Lines(target); !slices.Equal(got, want) {
 			t.Errorf("%+v: got the lines %q", target, got)
 		}
-		if got := reboot.Clause(target); got != want {
+		if got := reboot.Clause(target); got != lead+words+"; "+see {
 			t.Errorf("%+v: got the clause %q", target, got)
 		}
 	}
@@ -40,7 +45,7 @@ func TestRepair_ShownWithCostAndSteps(t *testing.T) {
 }
 
 func TestRepair_CostStaysAComment(t *testing.T) {
-	repair := advice.Deletes("kubectl delete node a", "node a\nrm b", "docs/how-to/manage-nodes.md")
+	repair := advice.NewRepair("delete node a", "kubectl delete node a", "node a\nrm b", "docs/how-to/manage-nodes.md")
 	if got := repair.Lines(advice.Target{Fails: true})[0]; strings.Contains(string(got), "\n") {
 		t.Errorf("got %q, want one line", got)
 	}

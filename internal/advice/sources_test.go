@@ -126,7 +126,7 @@ func buildsRepair(call *ast.CallExpr) bool {
 	case *ast.Ident:
 		name = function.Name
 	}
-	return slices.Contains([]string{"Deletes", "Detaches", "Resets", "Restarts", "ChangesShared", "Requires", "FollowedBy"}, name)
+	return slices.Contains([]string{"NewRepair", "Requires", "FollowedBy"}, name)
 }
 
 // isManualText reports whether a node is a field of an event's declaration, which only the manual shows.

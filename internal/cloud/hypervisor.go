@@ -37,7 +37,8 @@ const HypervisorMayBeDown = "its hypervisor may be down: " + HypervisorAdvice + 
 // again, which Cinder refuses unless the volume is in-use or reserved (cinder/volume/api.py, _attachment_reserve).
 // blocking has the IDs of the volumes that are known to have another status.
 func Evacuation(serverID string, blocking ...string) advice.Repair {
-	r := advice.Restarts(text.Commandf("openstack server evacuate %s", serverID),
+	r := advice.NewRepair("have an administrator power off the host and evacuate server "+serverID,
+		text.Commandf("openstack server evacuate %s", serverID),
 		"all servers of the host stop, and a local root disk is rebuilt from its image", hypervisorManual).
 		Requires("# to move the server instead, drain its node if it is Ready", "# power off the host as an OpenStack administrator")
 	for _, id := range blocking {

@@ -14,14 +14,6 @@ const (
 	Agents
 )
 
-// GroupsOfPods returns the security groups that count the pods behind a node's port as their members.
-func (b Backend) GroupsOfPods(port *Port) []string {
-	if b != Agents {
-		return nil
-	}
-	return port.SecurityGroupIDs
-}
-
 // BackendOf tells the backend of a network from a project's ports. OVN gives a network a port for metadata
 // (create_metadata_port in Neutron's ovn_client.py), the DHCP agent takes one (get_dhcp_agent_device_id), and only the
 // L3 agent has interfaces of HA and distributed routers.

@@ -23,6 +23,7 @@ func repairTarget(node *v1.Node) advice.Target {
 
 // releaseVolumesRepair returns the repair that moves the pods and volumes of a Node whose server is shut off.
 func releaseVolumesRepair(node *v1.Node) advice.Repair {
-	return advice.Detaches(text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", node.Name),
+	return advice.NewRepair("give node "+node.Name+" the out-of-service taint if its server should stay off",
+		text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", node.Name),
 		"the node's pods are deleted and its volumes detached, and it runs no pods until you remove the taint", ManualServerOrPort)
 }

@@ -64,7 +64,7 @@ type Options struct {
 // Service, and calls from the service controller enqueue it and wait for the result.
 type Controller struct {
 	*serviceControllerAdapter
-	*previewer
+	*Previewer
 
 	options      Options
 	listNodes    func() []*v1.Node
@@ -111,7 +111,7 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 		nodesChanged:      make(chan struct{}, 1),
 	}
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
-	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
+	c.applier = &apply.Applier{Cloud: api, Barbican: o.Certificates, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
 	c.queue = newQueue(c.newTask)
 	c.services.list = services
 	if o.Endpoints != nil && o.Pods != nil {
@@ -136,7 +136,7 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 	c.serviceControllerAdapter = &serviceControllerAdapter{
 		queue: c.queue, services: &c.services, states: &c.states, workers: newWorkerCounter(cmp.Or(o.FrameworkWorkers, workersPerPriority)),
 	}
-	c.previewer = &previewer{
+	c.Previewer = &Previewer{
 		identity: c.identity, inventory: c.inventory, observer: c.observer, replacer: c.replacer, services: &c.services, states: &c.states,
 	}
 	return c

@@ -6,11 +6,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/cloudapi"
-	"underlay/pkg/loadbalancer/readiness"
 )
 
 // Environment is what the options depend on apart from cloud.conf.
@@ -20,7 +18,7 @@ type Environment struct {
 	ClusterCIDRs []netip.Prefix
 	// RoutesOn is true if the route controller runs.
 	RoutesOn bool
-	// Certificates, Secrets and Endpoints are as in Options.
+	// Certificates, Secrets and Endpoints are as in Options. A Previewer does not use Certificates.
 	Certificates cloudapi.Certificates
 	Secrets      func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 	Endpoints    func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
@@ -44,19 +42,4 @@ func OptionsFor(cfg *config.Config, env Environment) Options {
 		options.Endpoints = env.Endpoints
 	}
 	return options
-}
-
-// ForPreview returns the options for a Controller that only plans. Such a Controller does not watch pods, so it reads
-// from the API server which pods wait only for their readiness gate.
-func (o Options) ForPreview(client kubernetes.Interface) Options {
-	if list := o.Endpoints; list != nil {
-		o.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
-			all, err := list(ctx, service)
-			if err != nil {
-				return nil, err
-			}
-			return readiness.WithGatedPodsReady(ctx, client, service, all)
-		}
-	}
-	return o
 }

@@ -363,7 +363,7 @@ func TestRepair_WaitsForAPerson(t *testing.T) {
 			w.cloud.SetLoadBalancerStatus(id, "ERROR")
 			w.join(2)
 		}},
-		"internal without statistics": {change: internal, next: "statistics cannot be read", damage: func(w *fixture, id string) {
+		"internal without statistics": {change: internal, next: "the credential lacks the access rule", damage: func(w *fixture, id string) {
 			w.cloud.AddFault(simulator.Fault{Match: "GET /v2/lbaas/loadbalancers/*/stats", Kind: simulator.FailBefore, Status: http.StatusForbidden})
 			w.failFailover(id)
 		}},

@@ -54,7 +54,8 @@ func (r *registrar) NotifyRegistrationStatus(ctx context.Context, s *registratio
 	err := fmt.Errorf("%w: %s", errRefused, s.GetError())
 	// pkg/volume/csi/nodeinfomanager of Kubernetes.
 	if strings.Contains(s.GetError(), "topology value collision") {
-		relabel := advice.Deletes("kubectl label node NODE KEY-", "new Pods that require the old value no longer fit this node", block.ManualMount).
+		relabel := advice.NewRepair("remove the old label from the node",
+			"kubectl label node NODE KEY-", "new Pods that require the old value no longer fit this node", block.ManualMount).
 			Requires("# if the driver's value is right, remove the old one")
 		err = fmt.Errorf("%w; %s", err, relabel.Clause(advice.Target{Fails: true})) // no Pod of this node can mount a volume
 	}

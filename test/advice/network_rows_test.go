@@ -64,11 +64,11 @@ var balancerRows = []row{
 		w.pass(tick)
 		return problem{message: w.withManual(condition), values: map[string][]string{"ADDRESS": {address}}, ended: func() bool { return w.serves("api", 80) }, noChoice: true}
 	}},
-	{name: "load balancer that serves but accepts no update", says: "a manual repair would", create: func(w *world) problem {
+	{name: "load balancer that serves but accepts no update", says: "to repair it manually", create: func(w *world) problem {
 		w.startManager("disable-auto-replace=true")
 		w.cloud.StopAmphoraAgent(w.balancer("web").ID)
 		w.changeService("web", func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, v1.ServicePort{Name: "admin", Port: 81}) })
-		return problem{message: w.event("does not accept updates", "Otherwise")}
+		return problem{message: w.event("does not accept updates", "otherwise")}
 	}},
 	{name: "listener that allows other clients", says: "reverts manual changes", create: func(w *world) problem {
 		w.startManager()

@@ -171,7 +171,7 @@ func onlyRemoteGroup(w *testLab) {
 func remoteGroup(w *testLab) {
 	onlyRemoteGroup(w)
 	found := w.wantCause(verify.RemoteGroupRule, verifiedNodes)
-	w.wantPodRules("fails")
+	w.wantPodRules("warning") // the project cannot see that this cloud has OVN
 	w.wantNoAllClear("node-2")
 	w.runFix(found, "openstack")
 	w.wantPassed()

@@ -105,9 +105,10 @@ func TestExplain_MarksBrokenHop(t *testing.T) {
 		return true, nil, apierrors.NewServiceUnavailable("busy")
 	})
 	w.Cloud.SetLoadBalancerStatus(w.Cloud.LoadBalancers()[0].ID, "ERROR")
+	w.Cloud.SetLoadBalancerOperatingStatus(w.Cloud.LoadBalancers()[0].ID, "OFFLINE")
 	code, out := w.explain("text", "svc/web", "-n", "shop")
 	for _, want := range []string{
-		"Service shop/web is broken. Failed check: load balancer\nThis report is incomplete: the Kubernetes API server", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The last operation on the load balancer failed", "\nFix:\n  openstack loadbalancer status show ",
+		"Service shop/web is broken. Failed check: load balancer\nThis report is incomplete: the Kubernetes API server", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The load balancer", "\nFix:\n  openstack loadbalancer status show ",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)

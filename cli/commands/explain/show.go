@@ -47,7 +47,9 @@ func showChain(out io.Writer, p *report.Page, c *explain.Chain, unread []snapsho
 	}
 	for i, fault := range faults(c) {
 		report.Line(out, "")
-		if i > 0 {
+		if fault.State == string(explain.None) {
+			p.Hang(out, "", "Not checked: "+finding.Label(fault.Check), color.Bold)
+		} else if i > 0 {
 			p.Hang(out, "", "Another failed check: "+finding.Label(fault.Check), color.Bold)
 		}
 		p.Fix(out, "", fault.Cause, fault.Fix)
@@ -77,7 +79,7 @@ func faults(c *explain.Chain) []finding.Finding {
 	var causes finding.Set
 	for _, hop := range hops {
 		if hop.Cause != "" {
-			causes.Add(hop.Cause, finding.Finding{Check: hop.Hop, Cause: hop.Cause, Fix: Commands(hop.Fix)})
+			causes.Add(hop.Cause, finding.Finding{Check: hop.Hop, State: string(hop.State), Cause: hop.Cause, Fix: Commands(hop.Fix)})
 		}
 	}
 	return causes.All()

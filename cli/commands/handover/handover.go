@@ -138,7 +138,7 @@ func (o Options) clients(s *connect.Cluster) (*handover.Clients, error) {
 	clients := &handover.Clients{
 		Cloud: s.Cloud, Storage: s.Storage, New: s.Kubernetes, Snapshot: s.Snapshot,
 		Name: s.Setup.ClusterName, ClusterCIDRs: s.Setup.ClusterCIDRs,
-		Preview: func(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
+		Preview: func(ctx context.Context, api cloudapi.Reader) ([]loadbalancer.Preview, error) {
 			if s.Setup.ServicesOff != "" {
 				return nil, errors.New("this cluster keeps no load balancers: " + s.Setup.ServicesOff)
 			}

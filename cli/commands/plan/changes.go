@@ -52,19 +52,22 @@ func Predict(ctx context.Context, s *connect.Cluster) (*Changes, error) {
 }
 
 // Services returns what the controller manager would do for the Services in a cloud.
-func Services(ctx context.Context, s *connect.Cluster, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
+func Services(ctx context.Context, s *connect.Cluster, api cloudapi.Reader) ([]loadbalancer.Preview, error) {
 	options := loadbalancer.OptionsFor(s.Config, loadbalancer.Environment{
-		ClusterName: s.Setup.ClusterName, ClusterCIDRs: s.Setup.ClusterCIDRs, RoutesOn: s.Setup.RoutesOff == "", Certificates: s.Cloud,
+		ClusterName: s.Setup.ClusterName, ClusterCIDRs: s.Setup.ClusterCIDRs, RoutesOn: s.Setup.RoutesOff == "",
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 			return secrets.Get(ctx, s.Kubernetes, namespace, name)
 		},
 		Endpoints: func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
 			return endpoints.List(ctx, s.Kubernetes, service)
 		},
-	}).ForPreview(s.Kubernetes)
-	identity := func(context.Context) (string, error) { return s.UID, nil }
-	services := func() []*v1.Service { return s.Services }
-	previews, err := loadbalancer.New(api, s.Kubernetes, identity, func() []*v1.Node { return s.Nodes }, services, options).Plan(ctx)
+	})
+	previews, err := loadbalancer.NewPreviewer(loadbalancer.PreviewSources{
+		Cloud: api, Certificates: s.Cloud, Kubernetes: s.Kubernetes,
+		ReadUID:  func(context.Context) (string, error) { return s.UID, nil },
+		Nodes:    func() []*v1.Node { return s.Nodes },
+		Services: func() []*v1.Service { return s.Services },
+	}, options).Plan(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("plan load balancers: %w", err)
 	}

@@ -101,6 +101,7 @@ func Read(ctx context.Context, cluster *connect.Cluster, o Options) (*Report, er
 	})
 	if noLogin != nil {
 		_ = s.readPaths(ended(ctx)) // noLogin is the cause
+		s.report.PodNetwork = explain.NotCheckedPodNetwork("the login to OpenStack has failed")
 	}
 	s.report.suggest(o.Target)
 	return &s.report, connect.Distinct(setup.Cloud, noLogin, noRest, noVolumes)

@@ -24,7 +24,8 @@ type Report struct {
 	PodNetwork explain.PodNetwork `json:"podNetwork"`
 	Volumes    []Volume           `json:"volumes"`
 	Orphans    []Orphan           `json:"orphans"`
-	// Outages are the causes of lost packets, and Warnings the faults that lose none. Each has the worst first.
+	// Outages are the causes of lost packets, and Warnings the faults that are not known to lose any. Each has the
+	// worst first.
 	Outages  []Outage `json:"notServing"`
 	Warnings []Outage `json:"warnings"`
 	// Events are Underlay's warning events that are not the cause of a fault.

@@ -67,7 +67,11 @@ func showOutages(out io.Writer, p *report.Page, heading report.Styled, all []Out
 }
 
 func (o Outage) printable() finding.Finding {
-	return finding.Finding{Check: o.Hop, State: string(o.State), Evidence: []string{o.Evidence}, Cause: o.Cause, Fix: o.FixLines, Affects: o.Affects}
+	f := finding.Finding{Check: o.Hop, Evidence: []string{o.Evidence}, Cause: o.Cause, Fix: o.FixLines, Affects: o.Affects}
+	if o.State != explain.None {
+		f.State = string(o.State)
+	}
+	return f
 }
 
 func showServices(out io.Writer, p *report.Page, all []Service) {

@@ -36,6 +36,8 @@ const waitLimit = 3 * time.Minute
 type Applier struct {
 	Cloud     cloudapi.Cloud
 	Inventory *inventory.Inventory
+	// Barbican may be nil if no step stores or deletes a certificate.
+	Barbican cloudapi.Certificates
 	// Serial is true if the provider requires a separate API call for each member.
 	Serial bool
 	ports  portWriter
@@ -47,8 +49,8 @@ type Applier struct {
 
 // Certificates stores and deletes the certificates of one Service.
 type Certificates interface {
-	Store(ctx context.Context, pendingRef string) error
-	Delete(ctx context.Context, ref string) error
+	Store(ctx context.Context, barbican cloudapi.Certificates, pendingRef string) error
+	Delete(ctx context.Context, barbican cloudapi.Certificates, ref string) error
 }
 
 // Job is a list of steps, with the state and options needed to apply them. Steps must not be empty. The caller must
@@ -302,9 +304,9 @@ func (r *jobRun) applyWithGuard(ctx context.Context, s step.Step, octavia bool) 
 func (r *jobRun) applyStep(ctx context.Context, s step.Step, octavia bool) error {
 	switch s := s.(type) {
 	case plan.StoreCertificate:
-		return r.Certificates.Store(ctx, s.PendingRef)
+		return r.Certificates.Store(ctx, r.Barbican, s.PendingRef)
 	case plan.DeleteCertificate:
-		return r.Certificates.Delete(ctx, s.Ref)
+		return r.Certificates.Delete(ctx, r.Barbican, s.Ref)
 	case plan.CreateFloatingIP, plan.AttachFloatingIP, plan.MoveFloatingIP, plan.DetachFloatingIP, plan.DescribeFloatingIP, plan.DeleteFloatingIP:
 		err := r.applyFloatingIPStep(ctx, s)
 		if Stale(err) {

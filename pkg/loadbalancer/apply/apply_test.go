@@ -15,6 +15,7 @@ import (
 	"underlay/internal/step"
 	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/inventory"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
@@ -99,8 +100,8 @@ func (f *fixture) must(all ...step.Step) {
 
 type noCertificates struct{}
 
-func (noCertificates) Store(context.Context, string) error  { return nil }
-func (noCertificates) Delete(context.Context, string) error { return nil }
+func (noCertificates) Store(context.Context, cloudapi.Certificates, string) error  { return nil }
+func (noCertificates) Delete(context.Context, cloudapi.Certificates, string) error { return nil }
 
 func TestRun_Stops(t *testing.T) {
 	rename := func(w *fixture) step.Step { return plan.UpdateListener{ID: w.listener, Name: new("new")} }

@@ -18,7 +18,7 @@ import (
 // deleted Service of the same name. It is safe for concurrent use.
 type Census struct {
 	// Barbican may be nil.
-	Barbican cloudapi.Certificates
+	Barbican cloudapi.CertificateReader
 
 	mu     sync.Mutex
 	listed bool

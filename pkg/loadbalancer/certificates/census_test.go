@@ -53,7 +53,7 @@ func TestCensus_ShowsANewSetWhatAnEarlierOneLeft(t *testing.T) {
 
 func TestCensus_ForgetsANameWithItsLastCertificate(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
-		if err := s.Delete(t.Context(), s.first); err != nil {
+		if err := s.Delete(t.Context(), s.client, s.first); err != nil {
 			t.Fatal(err)
 		}
 		s.cloud.ResetCalls()

@@ -8,6 +8,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -74,8 +75,7 @@ func (s *Set) list(ctx context.Context) ([]tree.Certificate, error) {
 }
 
 // deleteFromBarbican deletes a certificate. It succeeds if the certificate does not exist.
-func (s *Set) deleteFromBarbican(ctx context.Context, ref string) error {
-	barbican := s.Barbican
+func (s *Set) deleteFromBarbican(ctx context.Context, barbican cloudapi.Certificates, ref string) error {
 	deletion := continueOrStart(ctx, s.deletions[ref], func(ctx context.Context) ([]tree.Certificate, error) {
 		return nil, cloud.IgnoreNotFound(barbican.DeleteCertificate(ctx, ref))
 	})

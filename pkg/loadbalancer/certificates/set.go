@@ -27,7 +27,7 @@ type Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, erro
 // makes no API calls. It is not safe for concurrent use.
 type Set struct {
 	// Barbican and Secrets may be nil.
-	Barbican cloudapi.Certificates
+	Barbican cloudapi.CertificateReader
 	Secrets  Secrets
 	Census   *Census
 	Service  owner.Service
@@ -211,12 +211,12 @@ func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed b
 
 // Store uploads a certificate to Barbican. pendingRef is the placeholder reference that Choose returned for it. If the
 // upload fails, Choose skips the certificate until its backoff expires.
-func (s *Set) Store(ctx context.Context, pendingRef string) error {
+func (s *Set) Store(ctx context.Context, barbican cloudapi.Certificates, pendingRef string) error {
 	next := s.pending[pendingRef]
 	defer s.recordWhetherCertificatesExist()
 	file, err := next.content.PKCS12()
 	if err == nil {
-		next.Ref, err = s.Barbican.StoreCertificate(ctx, next.Certificate, file)
+		next.Ref, err = barbican.StoreCertificate(ctx, next.Certificate, file)
 	}
 	switch {
 	case err == nil:
@@ -239,11 +239,11 @@ const deleteTimeout = 15 * time.Second
 
 // Delete deletes a certificate from Barbican. If Barbican does not permit that, Delete still removes the certificate from
 // the Set, and returns an error that wraps ErrNotDeletable.
-func (s *Set) Delete(ctx context.Context, ref string) error {
+func (s *Set) Delete(ctx context.Context, barbican cloudapi.Certificates, ref string) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
 	isRetry := s.deletions[ref] != nil
-	err := s.deleteFromBarbican(ctx, ref)
+	err := s.deleteFromBarbican(ctx, barbican, ref)
 	switch {
 	case cloud.Forbidden(err), errors.Is(err, cloud.ErrInvalid), errors.Is(err, cloud.ErrUnsupported):
 		err = fmt.Errorf("%w; %w", err, ErrNotDeletable)

@@ -30,6 +30,7 @@ type shop struct {
 	certificates.Set
 
 	t      *testing.T
+	client *openstack.Client
 	cloud  *cloudtest.Cloud
 	secret *v1.Secret
 	first  string
@@ -38,8 +39,9 @@ type shop struct {
 func withShop(t *testing.T, test func(*testing.T, *shop)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &shop{t: t, cloud: cloudtest.New(simulator.Options{})}
+		s.client = cloudtest.Client(t, s.cloud, openstack.New, openstack.Options{})
 		s.Set = certificates.Set{
-			Barbican: cloudtest.Client(t, s.cloud, openstack.New, openstack.Options{}), Service: owner.Service{Namespace: "shop", Name: "web"}, Memory: &retry.Memory{}, Census: &certificates.Census{},
+			Barbican: s.client, Service: owner.Service{Namespace: "shop", Name: "web"}, Memory: &retry.Memory{}, Census: &certificates.Census{},
 			Secrets: func(context.Context, string, string) (*v1.Secret, error) { return s.secret, nil },
 		}
 		if err := s.renew(); err != nil {
@@ -59,7 +61,7 @@ func (s *shop) choose() spec.Certificate {
 func (s *shop) renew() error {
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	s.secret = issue(s.t, key)
-	return s.Store(s.t.Context(), s.choose().Ref)
+	return s.Store(s.t.Context(), s.client, s.choose().Ref)
 }
 
 func (s *shop) stored(cluster owner.Cluster) int {
@@ -138,7 +140,7 @@ func TestSet_Delete(t *testing.T) {
 	}{404: {}, 403: {true, true, 0}, 503: {true, false, 1}} {
 		withShop(t, func(t *testing.T, s *shop) {
 			s.cloud.AddFault(simulator.Fault{Match: "DELETE *", Status: status})
-			err := s.Delete(t.Context(), s.first)
+			err := s.Delete(t.Context(), s.client, s.first)
 			if (err != nil) != want.fails || errors.Is(err, certificates.ErrNotDeletable) != want.forGood || s.stored(blue) != want.left {
 				t.Errorf("%d: got %v and %d left, want %+v", status, err, s.stored(blue), want)
 			}
@@ -150,7 +152,7 @@ func TestSet_Delete(t *testing.T) {
 func TestSet_DoesNotChooseCertificateThatIsBeingDeleted(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		s.cloud.SetLatency(simulator.LatencyProfile{Calls: map[string]time.Duration{"DELETE /v1/secrets/*": 20 * time.Second}})
-		if err := s.Delete(t.Context(), s.first); err == nil {
+		if err := s.Delete(t.Context(), s.client, s.first); err == nil {
 			t.Fatal("the deletion has ended before Barbican answered")
 		}
 		if got := s.choose().Ref; got == s.first {
@@ -160,7 +162,7 @@ func TestSet_DoesNotChooseCertificateThatIsBeingDeleted(t *testing.T) {
 		if got := s.choose().Ref; got != "" {
 			t.Errorf("fell back to %s, which is being deleted", got)
 		}
-		if err := s.Delete(t.Context(), s.first); err != nil || s.stored(blue) != 0 || s.cloud.Count("DELETE /v1/secrets/*") != 1 {
+		if err := s.Delete(t.Context(), s.client, s.first); err != nil || s.stored(blue) != 0 || s.cloud.Count("DELETE /v1/secrets/*") != 1 {
 			t.Errorf("got %v, %d certificates and %d requests, want one request that succeeds", err, s.stored(blue), s.cloud.Count("DELETE /v1/secrets/*"))
 		}
 	})

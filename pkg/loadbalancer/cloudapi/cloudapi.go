@@ -28,8 +28,9 @@ var (
 // ErrNoGateway means that no router connects the port's subnet to the floating IP's network.
 var ErrNoGateway = fmt.Errorf("%w without a router", cloud.ErrInvalid)
 
-// Cloud is the interface to Octavia and Neutron. A list method that is given an empty ID lists the whole project.
-type Cloud interface {
+// Reader has the calls to Octavia and Neutron that change nothing. A list method that is given an empty ID lists the
+// whole project.
+type Reader interface {
 	// APIVersion returns the newest API version that Octavia supports. The implementation caches it for an hour.
 	APIVersion(ctx context.Context) (tree.Version, error)
 	// LoadBalancers lists load balancers without their listeners and pools. If Octavia omits the port of an additional
@@ -48,6 +49,36 @@ type Cloud interface {
 	StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error)
 	// Statistics returns the traffic counters of a load balancer.
 	Statistics(ctx context.Context, balancerID string) (tree.Statistics, error)
+
+	// FloatingIPs lists the floating IPs attached to a port, whichever project owns them. If portID is empty, it lists
+	// all floating IPs of this project.
+	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
+	// ExternalNetworks lists router:external networks; cached for ten minutes.
+	ExternalNetworks(ctx context.Context) ([]neutron.Network, error)
+	// UsableNetworks lists the IDs of the networks that the project can use: its own, those shared with it, and
+	// external ones. That excludes the other projects' networks that a role such as admin can see. The result is cached
+	// for ten minutes.
+	UsableNetworks(ctx context.Context) ([]string, error)
+	// Subnets lists all subnets that the project sees; cached for ten minutes.
+	Subnets(ctx context.Context) ([]neutron.Subnet, error)
+	// Gateways returns the external networks of the routers on a subnet. It makes one call to list the router ports, and
+	// one call for each router.
+	Gateways(ctx context.Context, subnetID string) (tree.Gateways, error)
+
+	// SecurityGroups lists the security groups with this name, including their rules. An empty name matches all groups of
+	// the project.
+	SecurityGroups(ctx context.Context, name string) ([]neutron.SecurityGroup, error)
+	// LacksSecurityGroups reports whether the last call of SecurityGroups found that Neutron has no API for security
+	// groups. It makes no API call.
+	LacksSecurityGroups() bool
+	// Ports lists the project's ports from a shared cache that is at most maxAge old. A maxAge of 0 forces a fresh read.
+	// The caller must not modify the result.
+	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
+}
+
+// Cloud is the interface to Octavia and Neutron.
+type Cloud interface {
+	Reader
 
 	// CreateLoadBalancer creates a load balancer with all its child resources in one call. The result has the IDs that
 	// Octavia returns, and the VIP's port and address.
@@ -82,9 +113,6 @@ type Cloud interface {
 	UpdateMonitor(ctx context.Context, id string, change tree.Monitor) error
 	DeleteMonitor(ctx context.Context, id string) error
 
-	// FloatingIPs lists the floating IPs attached to a port, whichever project owns them. If portID is empty, it lists
-	// all floating IPs of this project.
-	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
 	// CreateFloatingIP creates a floating IP on the requested port. If SubnetID or Address is empty, Neutron chooses it.
 	CreateFloatingIP(ctx context.Context, intent FloatingIPRequest) (tree.FloatingIP, error)
 	// UpdateFloatingIP changes the attachment and the description of a floating IP. A nil argument leaves that property
@@ -95,33 +123,13 @@ type Cloud interface {
 	// observed, and otherwise return cloud.ErrBusy. They might make extra calls to read the floating IP's revision.
 	UpdateUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP, to *tree.VIP, description *string) (tree.FloatingIP, error)
 	DeleteUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP) error
-	// ExternalNetworks lists router:external networks; cached for ten minutes.
-	ExternalNetworks(ctx context.Context) ([]neutron.Network, error)
-	// UsableNetworks lists the IDs of the networks that the project can use: its own, those shared with it, and
-	// external ones. That excludes the other projects' networks that a role such as admin can see. The result is cached
-	// for ten minutes.
-	UsableNetworks(ctx context.Context) ([]string, error)
-	// Subnets lists all subnets that the project sees; cached for ten minutes.
-	Subnets(ctx context.Context) ([]neutron.Subnet, error)
-	// Gateways returns the external networks of the routers on a subnet. It makes one call to list the router ports, and
-	// one call for each router.
-	Gateways(ctx context.Context, subnetID string) (tree.Gateways, error)
 
-	// SecurityGroups lists the security groups with this name, including their rules. An empty name matches all groups of
-	// the project.
-	SecurityGroups(ctx context.Context, name string) ([]neutron.SecurityGroup, error)
-	// LacksSecurityGroups reports whether the last call of SecurityGroups found that Neutron has no API for security
-	// groups. It makes no API call.
-	LacksSecurityGroups() bool
 	// CreateSecurityGroup returns the new group with the default rules that Neutron has added to it.
 	CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (neutron.SecurityGroup, error)
 	DeleteSecurityGroup(ctx context.Context, id string) error
 	// CreateRules creates all rules atomically in one call.
 	CreateRules(ctx context.Context, groupID, description string, rules []neutron.RuleMatch) error
 	DeleteRule(ctx context.Context, id string) error
-	// Ports lists the project's ports from a shared cache that is at most maxAge old. A maxAge of 0 forces a fresh read.
-	// The caller must not modify the result.
-	Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error)
 	// SetPortGroups replaces the port's security groups and updates the port cache. It returns cloud.ErrBusy if the port
 	// no longer has the given revision (If-Match).
 	SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error
@@ -162,11 +170,16 @@ type PoolChange struct {
 // FloatingIPRequest is a floating IP to be created. FixedIP is the port address that it maps to.
 type FloatingIPRequest struct{ NetworkID, SubnetID, Address, PortID, FixedIP, Description string }
 
-// Certificates is the interface to Barbican, from which Octavia reads TLS certificates.
-type Certificates interface {
+// CertificateReader has the calls to Barbican that change nothing.
+type CertificateReader interface {
 	// StoredCertificates lists the certificates with this name, whichever cluster stored them. An empty name matches all
 	// certificates of the project.
 	StoredCertificates(ctx context.Context, name string) ([]tree.Certificate, error)
+}
+
+// Certificates is the interface to Barbican, from which Octavia reads TLS certificates.
+type Certificates interface {
+	CertificateReader
 	// StoreCertificate stores a PKCS #12 file without a password, and returns its reference.
 	StoreCertificate(ctx context.Context, desired tree.Certificate, pkcs12 []byte) (ref string, err error)
 	DeleteCertificate(ctx context.Context, ref string) error

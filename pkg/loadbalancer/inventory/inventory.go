@@ -44,7 +44,7 @@ type Inventory struct {
 	// a second that is needed to cache listeners and pools safely. Set it before the first call.
 	Once bool
 
-	cloud     cloudapi.Cloud
+	cloud     cloudapi.Reader
 	neutron   neutronCache
 	balancers *List[tree.Balancer]
 	poller    *poll.Poller[tree.Balancer]
@@ -104,7 +104,7 @@ type cacheEntry struct {
 }
 
 // New returns an empty Inventory. It makes no API call.
-func New(api cloudapi.Cloud) *Inventory {
+func New(api cloudapi.Reader) *Inventory {
 	i := &Inventory{cloud: api, entries: map[string]*cacheEntry{}, gateways: map[string]*gatewayCache{}}
 	i.poller = i.newPoller()
 	i.balancers = newList(i.readBalancers, func(b *tree.Balancer) string { return b.ID })

@@ -79,9 +79,6 @@ var (
 // Problems returns the problems in an error of Read or Resolve.
 func Problems(err error) []Problem { return problem.In(err) }
 
-// GlobalIPv6 reports whether the prefix has IPv6 addresses that are routable on the internet.
-func GlobalIPv6(p netip.Prefix) bool { return ips.GlobalIPv6(p) }
-
 // IPv6Internet reports whether a range stands for the whole IPv6 internet, as ::/0 and 2000::/3 do.
 func IPv6Internet(p netip.Prefix) bool { return ips.IPv6Internet(p) }
 

@@ -5,11 +5,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/spec/internal/clients"
 	"underlay/pkg/loadbalancer/spec/internal/members"
-	"underlay/pkg/loadbalancer/spec/internal/request"
-	"underlay/pkg/loadbalancer/spec/internal/source"
 )
 
 // This file has what callers ask about the allowed clients. Package clients has the rules.
@@ -46,14 +43,4 @@ func (in *inputs) clientsWithBackends() clients.Input {
 	placement := in.place()
 	backends, _ := members.Find(in.members(placement))
 	return in.clients(placement, backends)
-}
-
-// LimitsClients reports whether the last reconcile limited the clients of an IP family on some port of the Service, beyond what
-// its source ranges request.
-func LimitsClients(service *v1.Service, family v1.IPFamily) bool {
-	last := request.LastApplied(Input{Service: service})
-	if family == v1.IPv4Protocol {
-		return source.RestrictsIPv4(&last)
-	}
-	return last.GlobalIPv6.Is(stored.Confined) || last.ConfinedPorts.HasValue()
 }

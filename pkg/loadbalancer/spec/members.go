@@ -19,13 +19,8 @@ import (
 
 // This file has what callers ask about the members. Package members has the rules.
 
-const (
-	// ReservedPerPool is the number of members for which a Service leaves room in each pool of the other Services on its
-	// load balancer.
-	ReservedPerPool = members.ReservedPerPool
-	// MaxRejoinDelay is the longest time for which a usable node gets no connections because it has failed before.
-	MaxRejoinDelay = members.MaxRejoinDelay
-)
+// MaxRejoinDelay is the longest time for which a usable node gets no connections because it has failed before.
+const MaxRejoinDelay = members.MaxRejoinDelay
 
 // Selects reports whether the Service's node selector matches the node.
 func Selects(service *v1.Service, conf config.LoadBalancer, n *v1.Node) bool {
@@ -52,12 +47,6 @@ func (intent Intent) MonitoredPools(f Facts) (pools []*tree.Pool, onTrial bool) 
 // FollowsPods reports whether only the nodes with a pod are meant to be members of an existing pool of the Service.
 func FollowsPods(service *v1.Service, provider string, pool *tree.Pool) bool {
 	return members.FollowsPods(service, provider, pool)
-}
-
-// MayBeLeftOut reports whether the Service may give the node no connections although its pools have room. It is for callers
-// that do not know whether the node has failed before.
-func MayBeLeftOut(service *v1.Service, n *v1.Node, now time.Time) bool {
-	return members.MayBeLeftOut(service, n, now)
 }
 
 // PodPort is a port of a Service whose members are pods.
@@ -98,12 +87,6 @@ func (intent Intent) WithoutStoppedPods(key tree.Key, planned []tree.Member, end
 		return planned
 	}
 	return members.WithoutStoppedPods(p.Spec.Name, planned, endpoints, caps)
-}
-
-// MemberLimit returns the number of usable nodes at which the Service's pools are full. It is larger than any cluster
-// if the Service has no such limit.
-func MemberLimit(service *v1.Service, conf config.LoadBalancer) int {
-	return request.MemberLimit(service, conf)
 }
 
 // UsesPodMembers reports whether the Service is of type LoadBalancer and has a port without a NodePort, whose members are

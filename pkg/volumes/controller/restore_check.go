@@ -80,7 +80,8 @@ func keptVolumeError(v block.Volume, cause error) error {
 
 // deleteIfUnused returns the repair that lets the restore into a volume start again.
 func deleteIfUnused(v block.Volume) advice.Repair {
-	return advice.Deletes(text.Commandf("openstack volume delete %s", v.ID), "the data in the volume is lost", block.ManualPending).
+	return advice.NewRepair("delete volume "+v.ID+" if nothing uses it and you do not need its data, so that the restore starts again",
+		text.Commandf("openstack volume delete %s", v.ID), "the data in the volume is lost", block.ManualPending).
 		Requires("# to restore again, if no server or PersistentVolume uses the volume")
 }
 

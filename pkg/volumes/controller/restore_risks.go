@@ -117,7 +117,8 @@ func (c *creation) riskRemedy(risk restoreRisk, readErr error) verdict.Remedy {
 		r.Text += "; or, to accept this, run csi-provisioner with --extra-create-metadata, and annotate the PVC with " + string(risk.acceptedBy) + "=true"
 		return r
 	}
-	accept := advice.Resets(text.Commandf("kubectl annotate pvc -n %s %s %s=true --overwrite", claim.Namespace, claim.Name, risk.acceptedBy),
+	accept := advice.NewRepair("accept the risk by annotating PVC "+claim.Name+" with "+string(risk.acceptedBy)+"=true",
+		text.Commandf("kubectl annotate pvc -n %s %s %s=true --overwrite", claim.Namespace, claim.Name, risk.acceptedBy),
 		"the PVC is restored despite this risk", "docs/how-to/back-up-volumes.md#when-a-restore-is-refused").Requires("# or, to accept this")
 	if errors.Is(readErr, cloud.ErrDenied) {
 		accept = accept.Requires("# allow the driver to get PVCs from the API server")

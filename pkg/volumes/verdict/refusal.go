@@ -104,7 +104,8 @@ func ChangeClass() Remedy {
 
 // movePod moves a Pod that cannot start. It ends with uncordoning the node, which still works for other Pods.
 func movePod() advice.Repair {
-	return advice.ChangesShared("kubectl cordon NODE", "the node accepts no new Pods meanwhile", block.ManualAttach).Requires("# to use another node").
+	return advice.NewRepair("cordon the node and delete the Pod that waits",
+		"kubectl cordon NODE", "the node accepts no new Pods meanwhile", block.ManualAttach).Requires("# to use another node").
 		FollowedBy("# delete the Pod that waits, and when it runs on another node", "kubectl uncordon NODE")
 }
 
@@ -144,6 +145,7 @@ func OrphanNotDeleted(volumeID, attachmentID string) Remedy {
 	if attachmentID == "" {
 		r, attachmentID = remedy(disagreementGrace, "find the attachment with `%s %s`", listAttachments, volumeID), "ATTACHMENT"
 	}
-	return r.withRecordRepair(advice.Deletes(text.Commandf("openstack --os-volume-api-version 3.27 volume attachment delete %s", attachmentID),
+	return r.withRecordRepair(advice.NewRepair("delete attachment "+attachmentID+" as a user with a password",
+		text.Commandf("openstack --os-volume-api-version 3.27 volume attachment delete %s", attachmentID),
 		"Cinder forgets the attachment, which Nova no longer has", block.ManualMultiAttach).Requires("# as a user with a password")).held()
 }

@@ -197,3 +197,18 @@ func TestRemedy_IsShort(t *testing.T) {
 		}
 	}
 }
+
+func TestRemedy_WithheldRepairNamesItsObject(t *testing.T) {
+	volume := block.Volume{ID: "V", Status: block.StatusAwaitingTransfer}
+	for want, r := range map[string]verdict.Remedy{
+		"hard-reboot server S":    verdict.GuestKeepsDisk("S"),
+		"rescue of server S":      verdict.OfServer(block.Server{ID: "S", Status: block.ServerRescue}, volume),
+		"transfer of volume V":    verdict.OfVolume(volume),
+		"delete attachment A":     verdict.OfHolder(volume, block.Attachment{ID: "A"}),
+		"detach it from server S": verdict.OfHolder(volume, block.Attachment{ServerID: "S"}),
+	} {
+		if got := r.Advice(verdict.BlocksRequest); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
+	}
+}

@@ -21,7 +21,8 @@ func OfServer(s block.Server, v block.Volume) Remedy {
 		return remedy(0, "run `openstack server resume %s`", s.ID)
 	case s.Status == block.ServerRescue:
 		return remedy(0, "the server is in rescue mode").
-			WithRepair(advice.Restarts(text.Commandf("openstack server unrescue %s", s.ID), "the rescue session ends", block.ManualHeld))
+			WithRepair(advice.NewRepair("end the rescue of server "+s.ID,
+				text.Commandf("openstack server unrescue %s", s.ID), "the rescue session ends", block.ManualHeld))
 	case s.Status == block.ServerError: // the guest may still run, for example after a failed migration
 		return remedy(0, "the server is in ERROR").WithRepair(hardReboot(s.ID, block.ManualHeld))
 	case s.Status == block.ServerBuild:
@@ -30,7 +31,8 @@ func OfServer(s block.Server, v block.Volume) Remedy {
 		return remedy(retryGrace, "if the server does not stop, %s", cloud.HypervisorMayBeDown)
 	case s.TaskState != "":
 		return remedy(2*operationGrace, "Nova may have lost the server's task %s", s.TaskState).withRecordRepair(
-			advice.Resets(text.Commandf("openstack server set --state active %s", s.ID), "a task that still runs may fail", block.ManualReset).
+			advice.NewRepair("have an administrator reset server "+s.ID+" to active",
+				text.Commandf("openstack server set --state active %s", s.ID), "a task that still runs may fail", block.ManualReset).
 				Requires("# if Nova is no longer processing it", asAdministrator))
 	default:
 		return Remedy{}
@@ -40,7 +42,8 @@ func OfServer(s block.Server, v block.Volume) Remedy {
 // hardReboot returns the repair that restarts a server. The driver does not know the name of the server's node. The
 // alternative is to delete the server, for which the manual has the precautions.
 func hardReboot(serverID string, manual advice.Section) advice.Repair {
-	return advice.Restarts(text.Commandf("openstack server reboot --hard %s", serverID), "all Pods of that node restart", manual).
+	return advice.NewRepair("drain the node and hard-reboot server "+serverID,
+		text.Commandf("openstack server reboot --hard %s", serverID), "all Pods of that node restart", manual).
 		Requires("# drain the server's node if it is Ready").
 		FollowedBy("# uncordon the node", text.Command("# and if that does not help, see "+manual))
 }

@@ -26,7 +26,8 @@ func OfBackup(b block.Backup) Remedy {
 }
 
 func ofCopy(kind, id string, status block.SnapshotStatus, sizeGiB int64) Remedy {
-	fail := advice.Resets(text.Commandf("openstack volume %s set --state error %s", kind, id), "the "+kind+" cannot be restored", block.ManualReset)
+	fail := advice.NewRepair("have an administrator reset "+kind+" "+id+" to error",
+		text.Commandf("openstack volume %s set --state error %s", kind, id), "the "+kind+" cannot be restored", block.ManualReset)
 	switch status {
 	case block.SnapshotGone, block.SnapshotAvailable:
 		return Remedy{}
@@ -38,7 +39,8 @@ func ofCopy(kind, id string, status block.SnapshotStatus, sizeGiB int64) Remedy 
 		return remedy(0, operationFailed).withRecordRepair(fail.Requires(ifCauseRemoved))
 	case block.SnapshotBackingUp, block.SnapshotRestoring:
 		return remedy(copyGrace(sizeGiB), maybeLost).withRecordRepair(
-			advice.Resets(text.Commandf("openstack volume %s set --state available %s", kind, id), costOfReset, block.ManualReset).Requires(ifIdle))
+			advice.NewRepair("have an administrator reset "+kind+" "+id+" to available",
+				text.Commandf("openstack volume %s set --state available %s", kind, id), costOfReset, block.ManualReset).Requires(ifIdle))
 	default: // creating, deleting, or unknown here
 		return remedy(copyGrace(sizeGiB), maybeLost).withRecordRepair(fail.Requires(ifIdle))
 	}
@@ -47,7 +49,8 @@ func ofCopy(kind, id string, status block.SnapshotStatus, sizeGiB int64) Remedy 
 // OfGroupSnapshot returns the remedy for a group snapshot that stays in its current status. Like OfGroup, it uses the
 // older cinder client, because the openstack client cannot reset groups.
 func OfGroupSnapshot(s block.GroupSnapshot) Remedy {
-	fail := advice.Resets(text.Commandf("cinder --os-volume-api-version 3.20 reset-state --type group-snapshot --state error %s", s.ID),
+	fail := advice.NewRepair("have an administrator reset group snapshot "+s.ID+" to error",
+		text.Commandf("cinder --os-volume-api-version 3.20 reset-state --type group-snapshot --state error %s", s.ID),
 		"the group snapshot cannot be restored", block.ManualReset)
 	switch s.Status {
 	case block.SnapshotGone, block.SnapshotAvailable, block.SnapshotError:
@@ -62,7 +65,8 @@ func OfGroupSnapshot(s block.GroupSnapshot) Remedy {
 // OfGroup returns the remedy for a group that stays in its current status. Volumes can join or leave a group only while
 // it is available.
 func OfGroup(g block.Group) Remedy {
-	reset := advice.Resets(text.Commandf("cinder --os-volume-api-version 3.20 reset-state --type group --state available %s", g.ID), costOfReset, block.ManualReset)
+	reset := advice.NewRepair("have an administrator reset group "+g.ID+" to available",
+		text.Commandf("cinder --os-volume-api-version 3.20 reset-state --type group --state available %s", g.ID), costOfReset, block.ManualReset)
 	switch g.Status {
 	case "", block.StatusAvailable:
 		return Remedy{}

@@ -27,7 +27,8 @@ const (
 // OfVolume returns the remedy for a volume that stays in its current status.
 func OfVolume(v block.Volume) Remedy {
 	reset := resetVolume(v, costOfReset)
-	fail := advice.Resets(text.Commandf("openstack volume set --state error %s", v.ID),
+	fail := advice.NewRepair("have an administrator reset volume "+v.ID+" to error",
+		text.Commandf("openstack volume set --state error %s", v.ID),
 		"the driver deletes the volume if its PVC is deleted, and replaces it if its PVC is Pending", block.ManualReset)
 	lost := func(grace time.Duration, r advice.Repair) Remedy {
 		return remedy(grace, maybeLost).withRecordRepair(r.Requires(ifIdle))
@@ -47,7 +48,7 @@ func OfVolume(v block.Volume) Remedy {
 	case block.StatusBackingUp, block.StatusUploading, block.StatusRetyping:
 		r = lost(copyGrace(v.SizeGiB), reset)
 	case block.StatusMaintenance:
-		r = lost(copyGrace(v.SizeGiB), advice.Resets(
+		r = lost(copyGrace(v.SizeGiB), advice.NewRepair("have an administrator reset the migration status of volume "+v.ID,
 			text.Commandf("cinder reset-state --state %s --reset-migration-status %s", v.IdleStatus(), v.ID), "a migration that still runs may fail", block.ManualReset))
 	case block.StatusReserved, block.StatusAttaching, block.StatusErrorAttaching:
 		r = remedy(operationGrace, "see which server it is reserved for with `%s %s`", listAttachments, v.ID).
@@ -56,7 +57,8 @@ func OfVolume(v block.Volume) Remedy {
 		r = ofDetachment(v, reset)
 	case block.StatusAwaitingTransfer:
 		r = remedy(0, "find the transfer with `openstack volume transfer request list`").
-			WithRepair(advice.Deletes("openstack volume transfer request delete TRANSFER", "the other project does not get the volume", block.ManualOtherOwner))
+			WithRepair(advice.NewRepair("cancel the transfer of volume "+v.ID,
+				"openstack volume transfer request delete TRANSFER", "the other project does not get the volume", block.ManualOtherOwner))
 	case block.StatusErrorDeleting:
 		r = remedy(0, operationFailed).withRecordRepair(fail.Requires(ifCauseRemoved))
 	case block.StatusErrorExtending, block.StatusErrorBackingUp:
@@ -78,18 +80,21 @@ func OfUnscheduledBackup(v block.Volume) Remedy {
 
 // resetVolume returns the repair that gives a volume the status that fits its attachments.
 func resetVolume(v block.Volume, cost string) advice.Repair {
-	return advice.Resets(text.Commandf("openstack volume set --state %s %s", v.IdleStatus(), v.ID), cost, block.ManualReset)
+	return advice.NewRepair("have an administrator reset volume "+v.ID+" to "+string(v.IdleStatus()),
+		text.Commandf("openstack volume set --state %s %s", v.IdleStatus(), v.ID), cost, block.ManualReset)
 }
 
 // markAttached returns the repair that lets Nova detach a volume.
 func markAttached(volumeID string) advice.Repair {
-	return advice.Resets(text.Commandf("openstack volume set --state in-use --attached %s", volumeID), costOfReset, block.ManualReset)
+	return advice.NewRepair("have an administrator reset volume "+volumeID+" to in-use and attached",
+		text.Commandf("openstack volume set --state in-use --attached %s", volumeID), costOfReset, block.ManualReset)
 }
 
 // markDetached returns the repair that removes all attachments of a volume from Cinder's database. It is only for a
 // volume that has no working attachment.
 func markDetached(volumeID string) advice.Repair {
-	return advice.Resets(text.Commandf("openstack volume set --state available --detached %s", volumeID),
+	return advice.NewRepair("have an administrator reset volume "+volumeID+" to available and detached",
+		text.Commandf("openstack volume set --state available --detached %s", volumeID),
 		"Cinder forgets all attachments of the volume; a record that Nova keeps blocks it until that server is rebooted", block.ManualLostAttachment)
 }
 
@@ -125,11 +130,13 @@ func OfHolder(v block.Volume, a block.Attachment) Remedy {
 	const cost = "whatever still uses the volume there loses its disk"
 	if a.ServerID == "" {
 		return remedy(operationGrace, "it is attached outside of Nova").WithRepair(
-			advice.Detaches(text.Commandf("openstack --os-volume-api-version 3.27 volume attachment delete %s", a.ID), cost, block.ManualMultiAttach).
+			advice.NewRepair("unmount the volume on that host and delete attachment "+a.ID,
+				text.Commandf("openstack --os-volume-api-version 3.27 volume attachment delete %s", a.ID), cost, block.ManualMultiAttach).
 				Requires("# unmount the volume on that host")).held()
 	}
 	return remedy(operationGrace, "find out what uses the volume on server %s, which `openstack server show %[1]s` describes", a.ServerID).WithRepair(
-		advice.Detaches(text.Commandf("openstack server remove volume %s %s", a.ServerID, v.ID), cost, block.ManualMultiAttach).
+		advice.NewRepair("stop using the volume there and detach it from server "+a.ServerID,
+			text.Commandf("openstack server remove volume %s %s", a.ServerID, v.ID), cost, block.ManualMultiAttach).
 			Requires("# drain that server if it is a node, or else unmount the volume on it")).held()
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"underlay/internal/testing/balancertest"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -107,7 +108,7 @@ func TestReadAssignmentInput_FailsWithoutFloatingIPs(t *testing.T) {
 		"list of the project":  {failCall(1), true},
 		"list of the VIP port": {failCall(2), true},
 	}.runWithObserver(t, func(t *testing.T, f *sharedFixture, o *Observer) bool {
-		o.inventory.Created(balancertest.Create(t, o.cloud, f.cloud.Nodes.SubnetIDs[0], f.owner.Kube.Service))
+		o.inventory.Created(balancertest.Create(t, o.cloud.(cloudapi.Cloud), f.cloud.Nodes.SubnetIDs[0], f.owner.Kube.Service))
 		_, err := o.readAssignmentInput(t.Context(), f.owner.Kube)
 		return err != nil
 	})

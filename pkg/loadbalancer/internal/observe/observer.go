@@ -22,7 +22,7 @@ type Options struct {
 	Classes      map[string]*config.LoadBalancerClass
 	ClusterCIDRs []netip.Prefix
 
-	Cloud      cloudapi.Cloud
+	Cloud      cloudapi.Reader
 	Inventory  *inventory.Inventory
 	Kubernetes kubernetes.Interface
 	// Nodes returns the contents of an informer's cache.
@@ -30,7 +30,7 @@ type Options struct {
 	// Endpoints and LocalEndpoints are as in loadbalancer.Options, and may be nil.
 	Endpoints, LocalEndpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
 	// Certificates and Secrets are as in loadbalancer.Options, and may be nil. All Services share Census.
-	Certificates cloudapi.Certificates
+	Certificates cloudapi.CertificateReader
 	Secrets      func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 	Census       *certificates.Census
 }
@@ -38,7 +38,7 @@ type Options struct {
 // Observer reads the actual state of Services, and computes their desired state. It is safe for concurrent use.
 type Observer struct {
 	options   Options
-	cloud     cloudapi.Cloud
+	cloud     cloudapi.Reader
 	inventory *inventory.Inventory
 
 	health       health.Tracker

@@ -184,15 +184,15 @@ func (a *Assessment) adviceForBrokenBalancer(lastFailure error) string {
 	}
 	next := askOperators
 	if a.Reason != repair.TurnedOff && a.evidence.Traffic != repair.NotReported {
-		next = fmt.Sprintf(". It is replaced if its statistics show no traffic for %.0f minutes", health.GracePeriod.Minutes()) + next
+		next = fmt.Sprintf(", and replaces it if its statistics show no traffic for %.0f minutes", health.GracePeriod.Minutes()) + next
 	}
 	if a.evidence.Traffic == repair.Unreadable {
-		next = ". Its statistics cannot be read; add the access rule GET /v2.0/lbaas/loadbalancers/*/stats to the credential" + askOperators
+		next = ", and the credential lacks the access rule GET /v2.0/lbaas/loadbalancers/*/stats for its statistics" + askOperators
 	}
 	if !a.acceptsReplacementRequest() {
 		return next
 	}
-	return next + ". Otherwise, " + a.manualReplacement().Clause(a.repairTarget())
+	return next + "; otherwise, " + a.manualReplacement().Clause(a.repairTarget())
 }
 
 // acceptsReplacementRequest reports whether the controller would act on the annotation that requests a replacement.
@@ -213,7 +213,8 @@ func (a *Assessment) manualReplacement() advice.Repair {
 		cost += ", and its IPv6 address changes"
 	}
 	s := a.replacement.services[0].Kube.Service
-	return advice.Restarts(text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID),
+	return advice.NewRepair("request a replacement with the annotation "+spec.Replace+"="+a.replacement.old.ID,
+		text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID),
 		cost, "docs/how-to/update-a-load-balancer.md#change-the-flavor-zone-or-provider")
 }
 

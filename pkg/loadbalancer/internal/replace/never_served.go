@@ -8,12 +8,18 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/observe"
 	"underlay/pkg/loadbalancer/internal/repair"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
+
+// NeverStarted reports whether the Service's load balancer went to ERROR while it was being created.
+func NeverStarted(observed *observe.Observation) bool {
+	return observed.Actual.Balancer != nil && sharingServices{observed}.balancerNeverStarted()
+}
 
 // balancerNeverServed reports whether this controller created the load balancer for a single Service, and it failed
 // before that Service got an address. No client depends on its settings, and they may be the cause of the failure.

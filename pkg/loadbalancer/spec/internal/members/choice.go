@@ -13,7 +13,6 @@ import (
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/subset"
 	"underlay/pkg/loadbalancer/setting"
-	"underlay/pkg/loadbalancer/spec/internal/nodes"
 	"underlay/pkg/loadbalancer/spec/internal/problem"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -172,14 +171,3 @@ func (a *assigner) newCandidates() map[string]*subset.Node {
 
 // MaxRejoinDelay is the longest time for which a usable node gets no connections because it has failed before.
 const MaxRejoinDelay = 5 * time.Minute
-
-// MayBeLeftOut reports whether the Service may give the node no connections although its pools have room. It is for callers
-// that do not know whether the node has failed before.
-func MayBeLeftOut(service *v1.Service, n *v1.Node, now time.Time) bool {
-	if service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
-		return nodes.Draining(n)
-	}
-	status := nodes.Status(n)
-	mayHaveRecovered := status.Since.Sub(n.CreationTimestamp.Time) > subset.SettlingTime
-	return !status.Usable() || mayHaveRecovered && now.Sub(status.Since).Abs() < MaxRejoinDelay
-}
