@@ -48,7 +48,9 @@ func (f *fixture) placePods(service string, pods ...discovery.Endpoint) {
 	kubetest.Create(f.t, client, &discovery.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: service, Labels: map[string]string{discovery.LabelServiceName: service}},
 		AddressType: discovery.AddressTypeIPv4, Endpoints: pods,
-		Ports: lists.Map([]string{"tcp-80", "tcp-81", "tcp-443", "udp-53"}, func(name string) discovery.EndpointPort { return discovery.EndpointPort{Name: &name} }),
+		Ports: lists.Map([]string{"tcp-80", "tcp-81", "tcp-443", "udp-53"}, func(name string) discovery.EndpointPort {
+			return discovery.EndpointPort{Name: &name, Port: new(int32(8000))}
+		}),
 	})
 }
 

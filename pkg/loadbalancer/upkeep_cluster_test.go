@@ -100,6 +100,7 @@ type upkeepCluster struct {
 	agenda     map[int64][]func()
 	deployment upkeepDeployment
 	client     upkeepClient
+	diagnosis  upkeepDiagnosis
 }
 
 // after schedules something that happens without the operator.
@@ -122,6 +123,7 @@ func (c *upkeepCluster) wait(d time.Duration) {
 		}
 		c.runDeployment()
 		c.connectForOneSecond()
+		c.diagnoseIfDue()
 	}
 }
 

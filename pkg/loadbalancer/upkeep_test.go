@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-logr/logr"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	kubetesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2"
@@ -36,6 +37,8 @@ const (
 var upkeepPace = simulator.LoadBalancerPace{
 	Create: 20 * time.Second, Update: 2 * time.Second, Delete: 5 * time.Second, Parts: 5 * time.Second, Member: time.Second,
 }
+
+var upkeepLatency = simulator.LatencyProfile{Read: 80 * time.Millisecond, Write: 350 * time.Millisecond}
 
 func TestUpkeep_SmallClusters(t *testing.T) {
 	skip.Slow(t)
@@ -81,9 +84,11 @@ func measureUpkeep(t *testing.T, row upkeepRow) (result upkeepResult) {
 			row.operation.prepare(c)
 		}
 		c.client.counts = upkeepCounts{}
+		c.diagnosis.next = time.Now().Add(upkeepDiagnosisPeriod / 2)
 		row.operation.run(c)
 		c.wait(row.operation.aftermath())
 		result = c.client.counts.result()
+		c.diagnose()
 	})
 	return result
 }
@@ -94,9 +99,14 @@ func newUpkeepCluster(t *testing.T, row upkeepRow) *upkeepCluster {
 		conf = append(conf, "max-member-nodes=0")
 	}
 	f := newFixture(t, 0, configured(conf...))
-	f.cloud.SetLatency(simulator.LatencyProfile{Read: 80 * time.Millisecond, Write: 350 * time.Millisecond})
+	f.cloud.SetLatency(upkeepLatency)
 	f.cloud.SetLoadBalancerPace(upkeepPace)
-	f.kube.PrependReactor("*", "events", func(kubetesting.Action) (bool, runtime.Object, error) { return true, &v1.Event{}, nil })
+	if err := f.kube.Tracker().Add(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, UID: clusterUID}}); err != nil {
+		t.Fatal(err)
+	}
+	acceptEvent := func(kubetesting.Action) (bool, runtime.Object, error) { return true, &v1.Event{}, nil }
+	f.kube.PrependReactor("create", "events", acceptEvent)
+	f.kube.PrependReactor("patch", "events", acceptEvent)
 	return &upkeepCluster{
 		fixture: f, row: row, byAddress: map[string]*upkeepNode{}, agenda: map[int64][]func(){},
 		deployment: upkeepDeployment{replicas: max(row.nodes/5, 2)},

@@ -47,6 +47,7 @@ func (w *world) rest() {
 		var wait time.Duration
 		w.locked(func() { wait = w.judgeIfCalm(time.Since(began)) })
 		if wait == 0 {
+			w.judgeCLI()
 			return
 		}
 		w.pass(wait)
