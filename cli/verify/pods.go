@@ -208,8 +208,9 @@ func describePodState(pod *v1.Pod) string {
 // latestWarnings returns the message of the latest Warning event for each object in the run's namespace, by the object's
 // name. It returns nil if the events cannot be read.
 func (r *run) latestWarnings(ctx context.Context) map[string]string {
-	// A kubelet without a cluster DNS reports MissingClusterDNS for every pod, but starts the pod anyway.
-	return r.latestWarningsIn(ctx, r.scope.namespace, func(reason string) bool { return reason != "MissingClusterDNS" })
+	// A kubelet without a cluster DNS starts the pod anyway, and the endpoints controller retries after a conflict.
+	harmless := []string{"MissingClusterDNS", "FailedToCreateEndpoint", "FailedToUpdateEndpoint"}
+	return r.latestWarningsIn(ctx, r.scope.namespace, func(reason string) bool { return !slices.Contains(harmless, reason) })
 }
 
 // latestWarningsIn is like latestWarnings for any namespace, and considers only the events for which

@@ -153,7 +153,7 @@ func TestRun_HarmlessWarningIsNoCause(t *testing.T) {
 			Type: v1.EventTypeWarning, Reason: reason, Message: reason, LastTimestamp: metav1.Unix(at, 0),
 		}
 	}
-	c := newCluster(t, 1, warning("FailedCreatePodSandBox", 1), warning("MissingClusterDNS", 2))
+	c := newCluster(t, 1, warning("FailedCreatePodSandBox", 1), warning("MissingClusterDNS", 2), warning("FailedToCreateEndpoint", 3))
 	r := &run{Verifier: c.verifier(), scope: runScope{id: "run", namespace: "run"}}
 	if got := r.latestWarnings(t.Context())["server"]; got != "FailedCreatePodSandBox" {
 		t.Errorf("got %q", got)
