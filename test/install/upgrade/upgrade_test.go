@@ -76,6 +76,9 @@ func upgradeEditedServices(t *testing.T, old, current build) {
 // compareCommands compares the exit codes and JSON keys of this build's CLI with those of a release.
 func (w *cluster) compareCommands(old build) {
 	w.t.Helper()
+	// With this port of OVN, the remote group is known to block pods, so that status has the keys of an outage.
+	network := w.Cloud.Port(w.Member("node-1").PortID).NetworkID
+	defer w.Cloud.DeletePort(w.Cloud.AddPort(simulator.PortSpec{NetworkID: network, DeviceID: "ovnmeta-" + network, DeviceOwner: "network:distributed"}))
 	for _, command := range []string{"status", "plan", "cleanup"} {
 		args := []string{command, "--output=json", "--cloud-config", w.CloudConfPath()}
 		if command != "cleanup" {
