@@ -221,7 +221,7 @@ func (p *process) request(action kubetesting.Action) (bool, runtime.Object, erro
 	w.journal.add("kube", "%s", request)
 	switch resource {
 	case "services":
-		if !strings.Contains(request, "finalizers") { // the framework restores its own at a start
+		if !strings.Contains(request, "finalizers") && !w.followsPodCheck(request) { // the framework restores its finalizer at a start
 			w.noteWrite(request)
 		}
 		w.noteWishes()
@@ -233,6 +233,13 @@ func (p *process) request(action kubetesting.Action) (bool, runtime.Object, erro
 		w.syncPods()
 	}
 	return true, object, nil
+}
+
+// followsPodCheck reports whether a patch only records the ports that have not served, soon after a move. The product checks
+// the pods every 90 seconds, so that patch can come after a rest has ended.
+func (w *world) followsPodCheck(request string) bool {
+	onlyThatCondition := strings.Contains(request, "LoadBalancerPortsNotServedYet") && strings.Count(request, `"type":`) == 1
+	return onlyThatCondition && time.Since(w.lastMove) < 5*time.Minute
 }
 
 // watchLag is how late watches are in a world with lag.
