@@ -177,7 +177,7 @@ func (n *network) closedFlowHop(hop string, at *peer, f neutron.PeerFlow, source
 	}
 	switch {
 	case f.Passage == neutron.Unknown:
-		return uncertain(hop, "no rule is known to allow "+traffic, causeOfUnknown(f), append(fix, verifyCommand)...)
+		return uncertain(hop, "no rule is known to allow "+traffic, causeOfUnknown(f), fix...)
 	case n.lacksUserGroups[at.port.ID]:
 		return broken(hop, "port "+at.port.ID+" has no security group for cluster traffic", causeNoGroup, fix...)
 	}
@@ -205,4 +205,4 @@ func causeOfUnknown(f neutron.PeerFlow) string {
 		"Only another project's security group, an address group or a rule with protocol 0 could allow it. " + adviceForUnknown
 }
 
-const adviceForUnknown = "To be sure, add the rule, which is harmless, or test with real traffic."
+const adviceForUnknown = "To be sure, add the rule, which is harmless."

@@ -45,7 +45,7 @@ func (s *checker) isDrained(ctx context.Context, node *v1.Node) bool {
 
 // allowForUpkeep changes the failed hops that are to be expected of a node that joins or was drained.
 func (f *nodeFacts) allowForUpkeep(hops []Hop, drained bool) {
-	stopped := nodestate.NotReady(f.node) || f.serverHop().Faulty()
+	stopped := nodestate.NotReady(f.node) || f.serverHop().State == Broken
 	overdue := nodestate.NotReady(f.node) && f.now.Sub(nodestate.ReadyCondition(f.node).LastTransitionTime.Time) > maintenanceTime
 	for _, h := range lists.Pointers(hops) {
 		ofMachine := slices.Contains([]string{hopServer, hopPort}, h.Hop)
@@ -54,7 +54,7 @@ func (f *nodeFacts) allowForUpkeep(hops []Hop, drained bool) {
 		case !h.Faulty() && h.State != Affected:
 		case setUpByController && f.isJoining():
 			*h = waiting(h.Hop, h.Evidence+"; the node is joining")
-		case !drained || !stopped || !ofMachine && !setUpByController:
+		case !drained || !stopped || h.State == Degraded || !ofMachine && !setUpByController:
 		case overdue:
 			h.lossless = true
 		default:

@@ -177,7 +177,7 @@ func (f *podNetworkFacts) addGroupsGap(t *poolTraffic, e *endpoint, b blockedFlo
 		if cause = causeOfUnknown(b.PeerFlow); b.ofTunnel {
 			cause = "Traffic between pods may be lost, because no visible rule allows the usual port of the tunnel. " + adviceForUnknown
 		}
-		h = broken(HopPodNetwork, "no rule is known to allow "+b.describe(), cause, append(fix, verifyCommand)...)
+		h = broken(HopPodNetwork, "no rule is known to allow "+b.describe(), cause, fix...)
 		f.settlingSteps = append(f.settlingSteps, gap{Hop: h})
 	case b.ofTunnel:
 		f.addGap(h, f.plugin.NotApplied == "" && !t.Unused)

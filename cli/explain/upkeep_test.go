@@ -69,6 +69,13 @@ func TestUpkeep_StoppedServer(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		w.wantVerdict(false, true)
 	})
+	inCluster(t, "rebuilt after a drain", func(_ *testing.T, w *cluster) {
+		w.changeNode(func(n *v1.Node) {
+			n.Spec.ProviderID, n.Status.NodeInfo.SystemUUID = "openstack:///11111111-1111-4111-8111-111111111111", w.servers[0].ID
+			n.Spec.Unschedulable = true
+		})
+		w.wantVerdict(false, true)
+	})
 	inCluster(t, "cordoned with a pod", func(_ *testing.T, w *cluster) {
 		w.create(w.pod("web", 0))
 		stop(w, true)
