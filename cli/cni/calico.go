@@ -105,7 +105,8 @@ func (r Reader) readCalico(ctx context.Context, a agent) (*Plugin, error) {
 		if err != nil {
 			return nil, err
 		}
-		pool.Unused, pool.MayBeUnused = unused[one.Name], one.Spec.Disabled || one.isSelective() || !known && len(all) > 1
+		othersMaySuffice := !known && len(all) > 1
+		pool.Unused, pool.MayBeUnused = unused[one.Name], one.Spec.Disabled || one.isSelective() || othersMaySuffice
 		if p.Pools = append(p.Pools, pool); pool.Mode == Tunnel && !pool.Encapsulation.Encrypts() {
 			commands = append(commands, r.setCrossSubnet(ctx, a, one, version, pool)...)
 		}

@@ -70,8 +70,9 @@ func embedsFlannel(nodes []v1.Node) bool {
 	return len(flannelBackends(nodes)) > 0 && !slices.ContainsFunc(lists.Pointers(nodes), func(node *v1.Node) bool {
 		version := node.Status.NodeInfo.KubeletVersion
 		isAnnotated := node.Annotations[flannelPrefix+"backend-type"] != ""
-		return isAnnotated && version != "" && !strings.Contains(version, "k3s") ||
-			strings.Contains(node.Annotations["k3s.io/node-args"], `"--flannel-backend","none"`)
+		isOtherDistribution := version != "" && !strings.Contains(version, "k3s")
+		isTurnedOff := strings.Contains(node.Annotations["k3s.io/node-args"], `"--flannel-backend","none"`)
+		return isAnnotated && isOtherDistribution || isTurnedOff
 	})
 }
 

@@ -50,11 +50,12 @@ func (f *nodeFacts) allowForUpkeep(hops []Hop, drained bool) {
 	for _, h := range lists.Pointers(hops) {
 		ofMachine := slices.Contains([]string{hopServer, hopPort}, h.Hop)
 		setUpByController := slices.Contains([]string{hopKubelet, hopAddresses, hopRoute, hopPairs, hopNetwork}, h.Hop)
+		followsFromStop := h.State != Degraded && (ofMachine || setUpByController)
 		switch {
 		case !h.Faulty() && h.State != Affected:
 		case setUpByController && f.isJoining():
 			*h = waiting(h.Hop, h.Evidence+"; the node is joining")
-		case !drained || !stopped || h.State == Degraded || !ofMachine && !setUpByController:
+		case !drained || !stopped || !followsFromStop:
 		case overdue:
 			h.lossless = true
 		default:

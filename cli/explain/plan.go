@@ -184,6 +184,7 @@ func (f *serviceFacts) managedByOtherController() bool {
 func (f *serviceFacts) planHop(path []Hop) Hop {
 	p := f.preview.Value
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), f.isCosmetic)
+	onlyUpdatesMembers := len(steps) > 0 && !slices.ContainsFunc(steps, changesMoreThanMembers)
 	var h Hop
 	switch {
 	case f.preview.Err != nil && first(path, func(h *Hop) bool { return h.State == Unknown }) != nil:
@@ -196,7 +197,7 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		return ok(hopPlan, "another controller manages the load balancer; underlay migrate shows what Underlay would change")
 	case p.Err != nil:
 		h = broken(hopPlan, "changes to the Service are not being applied", "The Service's configuration cannot be applied: "+cloud.Text(p.Err), f.describeCommand(), correctManifest)
-	case len(steps) > 0 && !slices.ContainsFunc(steps, changesMoreThanMembers) && f.controllerWorks() && first(path, (*Hop).Faulty) == nil:
+	case onlyUpdatesMembers && f.controllerWorks() && first(path, (*Hop).Faulty) == nil:
 		return waiting(hopPlan, "the members are being updated: "+describeSteps(steps))
 	case p.Repair != "" && len(steps) > 0 && f.isProvisioning():
 		return waiting(hopPlan, p.Repair)
@@ -240,7 +241,8 @@ func (f *serviceFacts) driftHop(steps []step.Step) Hop {
 func planFinding(h Hop, path []Hop, refused bool) Hop {
 	tellsTheSame := func(other *Hop) bool {
 		if other.State != Affected {
-			return other.Faulty() && (!refused || other.State == Broken || other.Hop == hopBalancer)
+			explainsRefusal := other.State == Broken || other.Hop == hopBalancer
+			return other.Faulty() && (!refused || explainsRefusal)
 		}
 		refusedAddress := refused && other.Hop == hopAddress && other.Cause != "" // that hop quotes the event about the same error
 		return refusedAddress || other.Cause == h.Cause

@@ -38,7 +38,8 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 		return f.unhealthyMembersHop(hopMembers, evidence, "The pods do not respond to Octavia's health checks, although the APIs show nothing that blocks them.", m)
 	}
 	undetected := m.names(func(b *backend) bool {
-		return b.passesHealthChecks() && b.inRotation() && !b.shouldRespond && !nodestate.Ready(b.host)
+		lostItsPods := !b.shouldRespond && !nodestate.Ready(b.host)
+		return lostItsPods && b.passesHealthChecks() && b.inRotation()
 	})
 	total := len(m.names(func(*backend) bool { return true }))
 	answer := len(m.names(func(b *backend) bool { return b.member.Operating == tree.Online }))
@@ -142,7 +143,8 @@ func (f *serviceFacts) memberSettingsHop(m *backends) Hop {
 		if !b.drained() || b.unrecognized {
 			return false
 		}
-		return b.planned && !restoresWeights || b.shouldRespond && cutOff.Get(b.key, func() bool { return m.noneUsable(b.key) })
+		cutsOffPort := b.shouldRespond && cutOff.Get(b.key, func() bool { return m.noneUsable(b.key) })
+		return cutsOffPort || b.planned && !restoresWeights
 	}
 	h := mergeWorst(
 		inError,
