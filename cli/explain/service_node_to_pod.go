@@ -168,7 +168,7 @@ func (w *nodeToPodCheck) toPod(host *nodeFacts, pod netip.Prefix, port int) Hop 
 		add(host.cachedGroupsHop())
 		hops = append(hops, w.entryNodesHop(host))
 	}
-	return mergeWorst(append(hops, w.directServerReturnHop(host, pod))...)
+	return mergeWorst(append(hops, w.podFamilyHop(pod), w.directServerReturnHop(host, pod))...)
 }
 
 // servesPodCIDROf reports whether the pod's address is in a pod CIDR for which the controller manager maintains a route

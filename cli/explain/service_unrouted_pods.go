@@ -27,7 +27,24 @@ func (w *nodeToPodCheck) toUnroutedPod(host *nodeFacts, pod netip.Prefix) Hop {
 			return unchecked(hopNodeToPod, "the route for "+route.To.String()+" points to "+route.NextHop+", which is not a node")
 		}
 	}
-	h := unroutedPodHop(host, address)
+	return w.confirmByHealthChecks(unroutedPodHop(host, address), address)
+}
+
+// podFamilyHop checks whether the load balancer has a VIP in the IP family of a pod. It has a route to pods only in the subnets of
+// its VIPs.
+func (w *nodeToPodCheck) podFamilyHop(pod netip.Prefix) Hop {
+	sameFamily := func(vip tree.VIP) bool { return allAddresses(parsePrefix(vip.Address)) == allAddresses(pod) }
+	if !w.direct || slices.ContainsFunc(w.vips(), sameFamily) {
+		return ok(hopNodeToPod)
+	}
+	address := pod.Addr().String()
+	return w.confirmByHealthChecks(broken(hopNodeToPod, "the load balancer has no address in the IP family of "+address,
+		"The load balancer sends traffic directly to the pods, but has no route to their IP family. Set spec.allocateLoadBalancerNodePorts to true.",
+		seeManual(manualMemberRoutes)), address)
+}
+
+// confirmByHealthChecks turns a broken hop on the way to a pod into a warning, unless the pod fails its health checks.
+func (w *nodeToPodCheck) confirmByHealthChecks(h Hop, address string) Hop {
 	switch w.health[address] {
 	case tree.Unhealthy:
 		h.Evidence += " and fails its health checks"

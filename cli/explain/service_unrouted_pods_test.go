@@ -99,6 +99,20 @@ func TestService_PodsOutsidePodCIDR(t *testing.T) {
 	}
 }
 
+func TestService_PodsOfAnotherIPFamilyThanTheVIP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 2, "fd00:1::/64")
+		w.service(direct)
+		w.change("web", func(s *v1.Service) { s.Spec.IPFamilies = []v1.IPFamily{v1.IPv6Protocol} })
+		w.setPods(func(slice *discovery.EndpointSlice) { slice.AddressType = discovery.AddressTypeIPv6 })
+		w.readdressPods("fd00:244::5", "fd00:244:0:1::5")
+		w.check(w.web(), nil, want{"node to pod", "no route to their IP family", "#the-load-balancer-cannot-reach"})
+		w.wantVerdict(false, true)
+		w.members("ERROR")
+		w.wantVerdict(true, true)
+	})
+}
+
 // With NodePorts, a tunnel of the network plugin may carry the packets.
 func TestService_PodsOutsidePodCIDRBehindNodePorts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
