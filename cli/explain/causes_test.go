@@ -145,6 +145,7 @@ func TestService_ReplacementOfKubeProxy(t *testing.T) {
 				w := newCluster(t, 2)
 				w.service()
 				w.create(tt.pods...)
+				time.Sleep(time.Minute)
 				w.check(w.web(), nil, tt.want)
 			})
 		})

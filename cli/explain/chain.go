@@ -103,11 +103,8 @@ func newChain(kind, name string, hops ...Hop) *Chain {
 // chooseRootCause marks an Affected hop as faulty if no faulty hop explains the failure. It prefers the first Affected hop that
 // has a cause. Otherwise it takes the first Affected hop, unless some hop is degraded, waiting or unknown.
 func (c *Chain) chooseRootCause() {
-	if first(c.Hops, func(h *Hop) bool { return h.Faulty() && !h.independent }) != nil {
-		return
-	}
-	at := first(c.Hops, func(h *Hop) bool { return h.State == Affected && h.Cause != "" })
-	if at == nil && c.firstInState(Degraded, Waiting, Unknown) == nil {
+	at := first(c.Hops, func(h *Hop) bool { return h.State == Affected && h.Cause != "" && !c.explains(h) })
+	if at == nil && c.firstInState(Broken, Degraded, Waiting, Unknown) == nil {
 		if at = c.firstInState(Affected); at != nil {
 			at.Cause, at.Fix = "The APIs do not show why this check fails.", []string{verifyCommand}
 		}
@@ -116,6 +113,12 @@ func (c *Chain) chooseRootCause() {
 		at.State = Broken
 		*at = at.degradedIf(at.partial)
 	}
+}
+
+// explains reports whether a faulty hop can be the reason why an Affected hop fails. A fault that loses no packets does not
+// explain a failure that does.
+func (c *Chain) explains(failure *Hop) bool {
+	return slices.ContainsFunc(c.Hops, func(h Hop) bool { return h.Faulty() && !h.independent && (!h.lossless || failure.lossless) })
 }
 
 // verifyCommand is suggested when the APIs show no cause, because it tests with real traffic.

@@ -152,7 +152,9 @@ func (f *claimFacts) checkServer() Hop {
 			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 	case cloud.IsHostDown(s.HostStatus):
 		serves := isRunning(s) && nodestate.Ready(node)
-		return hypervisorDownHop(name+": "+s.Status, f.evacuation(s.ID).Lines(f.target())).degradedIf(serves).losslessIf(serves)
+		return hypervisorDownHop(name+": "+s.Status, f.evacuation(s.ID).Lines(f.target())).unlessServing(serves)
+	case isRunning(s) && isKubeletRestarting(node, f.now):
+		return waiting(hopServer, name+": "+s.Status+", and its kubelet has just reported that it is not Ready")
 	case !isRunning(s) || !nodestate.Ready(node):
 		state := s.Status
 		if !nodestate.Ready(node) {
@@ -163,7 +165,8 @@ func (f *claimFacts) checkServer() Hop {
 				text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
 		}
 		return broken(hopServer, name+": "+state, "The server is not running, or its kubelet is not reporting. Its pods and volumes stay on the node until it recovers or gets the out-of-service taint."+failoverNote(node, s)+hiddenHypervisorNote(s),
-			append([]text.Command{text.Commandf("underlay explain node %s", name)}, f.outOfServiceFix(name, s.Status)...)...)
+			append([]text.Command{text.Commandf("underlay explain node %s", name)}, f.outOfServiceFix(name, s.Status)...)...).
+			losslessIf(isRunning(s) && !nodestate.Unreachable(node))
 	}
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)
 }

@@ -132,6 +132,9 @@ func (s *checker) checkController(ctx context.Context) Hop {
 	lease, name := first(leases.Value, func(l *coordination.Lease) bool { return l.Name == wanted.Name }), "Lease "+wanted.Namespace+"/"+wanted.Name
 	switch {
 	case lease != nil && ptr.Deref(lease.Spec.HolderIdentity, "") == "":
+		if released := lease.Spec.RenewTime; released != nil && s.now.Sub(released.Time) < startupGracePeriod {
+			return waiting(hopController, name+" has just been released, as during a restart")
+		}
 		return stopped(name + " has no holder")
 	case lease != nil && expired(lease, s.clusterTime(lease, leases.Value)):
 		return stopped(fmt.Sprintf("%s was last renewed %s ago", name, s.now.Sub(lease.Spec.RenewTime.Time).Round(time.Second)))

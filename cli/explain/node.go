@@ -56,13 +56,14 @@ func (f *nodeFacts) chain(controller Hop, others []Hop, strayPods []podAddress, 
 	return newChain(KindNode, f.node.Name, hops...)
 }
 
-// inOtherCloud reports whether the node is a machine of another cloud or region.
+// inOtherCloud reports whether the node is a machine of another cloud or region, or a virtual kubelet.
 func (f *nodeFacts) inOtherCloud() bool {
 	id, err := nodeidentity.ParseProviderID(f.node.Spec.ProviderID)
 	otherCloud := err != nil && f.node.Spec.ProviderID != "" && !strings.HasPrefix(f.node.Spec.ProviderID, "openstack:")
 	otherRegion := id.Region != "" && f.config.Global.Region != "" && id.Region != f.config.Global.Region
+	virtual := f.node.Labels["type"] == "virtual-kubelet"
 	noServer := f.servers.Err == nil && len(f.servers.Value) == 0
-	return (otherCloud || otherRegion) && noServer
+	return (otherCloud || otherRegion || virtual) && noServer
 }
 
 // machineHop checks whether packets for the node's address reach a running server. It combines the checks of the
@@ -110,6 +111,9 @@ func (f *nodeFacts) kubeletHop() Hop {
 			cmp.Or(why, "The controller manager has not initialized the node: it is not running, or OpenStack rejects its requests."),
 			f.grepLogsCommand())
 	}
+	if isKubeletRestarting(f.node, f.now) {
+		return waiting(hopKubelet, "the kubelet has just reported that it is not Ready, as it does when it restarts")
+	}
 	if !nodestate.Ready(f.node) {
 		c := nodestate.ReadyCondition(f.node)
 		why := cmp.Or(c.Message, c.Reason, string(c.Status), "the Ready condition is missing")
@@ -120,7 +124,7 @@ func (f *nodeFacts) kubeletHop() Hop {
 			text.Commandf("kubectl describe node %s", name), f.consoleLogCommand(), "# on the node: journalctl -u kubelet --since -15min").
 			losslessIf(true) // the other hops show whether the node is known to lose packets
 	}
-	if f.node.Spec.ProviderID == "" {
+	if f.node.Spec.ProviderID == "" && !f.inOtherCloud() {
 		return broken(hopKubelet, "the node is Ready, but has no provider ID",
 			"The kubelet runs without --cloud-provider=external, so the node is not initialized: it has no instance type or zone labels.",
 			seeManual(manualNoProviderID)).degradedIf(true).losslessIf(true)
@@ -173,7 +177,7 @@ func (f *nodeFacts) serverHop() Hop {
 		return Hop{Hop: hopServer, State: Unknown, Evidence: evidence + ": its Nova cell is not responding"}
 	case cloud.IsHostDown(s.HostStatus):
 		serves := isRunning(s) && nodestate.Ready(f.node)
-		return hypervisorDownHop(evidence, cloud.Evacuation(s.ID).Lines(advice.Target{Fails: !serves})).degradedIf(serves).losslessIf(serves)
+		return hypervisorDownHop(evidence, cloud.Evacuation(s.ID).Lines(advice.Target{Fails: !serves})).unlessServing(serves)
 	case !isRunning(s):
 		return broken(hopServer, evidence, "The server is not running, or is in a state in which it cannot act as a node."+failoverNote(f.node, s), f.startServerFix(s)...)
 	case named != "" && named != s.ID:

@@ -29,6 +29,12 @@ func (f *nodeFacts) isJoining() bool {
 	return acceptsNoPods && !hindered && f.now.Sub(f.node.CreationTimestamp.Time) < joinTime
 }
 
+// isKubeletRestarting reports whether a kubelet runs, and has only just declared its node not Ready. Its pods keep running.
+func isKubeletRestarting(node *v1.Node, now time.Time) bool {
+	ready := nodestate.ReadyCondition(node)
+	return ready.Status == v1.ConditionFalse && now.Sub(ready.LastTransitionTime.Time) < startupGracePeriod
+}
+
 // isDrained reports whether a node is cordoned or about to be removed, and has neither volumes nor any pods but those that run
 // on every node.
 func (s *checker) isDrained(ctx context.Context, node *v1.Node) bool {
@@ -47,6 +53,7 @@ func (s *checker) isDrained(ctx context.Context, node *v1.Node) bool {
 func (f *nodeFacts) allowForUpkeep(hops []Hop, drained bool) {
 	stopped := nodestate.NotReady(f.node) || f.serverHop().State == Broken
 	overdue := nodestate.NotReady(f.node) && f.now.Sub(nodestate.ReadyCondition(f.node).LastTransitionTime.Time) > maintenanceTime
+	serverFailed := f.server() != nil && f.server().Status == "ERROR"
 	for _, h := range lists.Pointers(hops) {
 		ofMachine := slices.Contains([]string{hopServer, hopPort}, h.Hop)
 		setUpByController := slices.Contains([]string{hopKubelet, hopAddresses, hopRoute, hopPairs, hopNetwork}, h.Hop)
@@ -56,7 +63,7 @@ func (f *nodeFacts) allowForUpkeep(hops []Hop, drained bool) {
 		case setUpByController && f.isJoining():
 			*h = waiting(h.Hop, h.Evidence+"; the node is joining")
 		case !drained || !stopped || !followsFromStop:
-		case overdue:
+		case overdue, serverFailed:
 			h.lossless = true
 		default:
 			*h = waiting(h.Hop, h.Evidence+"; the node was drained")

@@ -201,6 +201,8 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		return waiting(hopPlan, "the members are being updated: "+describeSteps(steps))
 	case p.Repair != "" && len(steps) > 0 && f.isProvisioning():
 		return waiting(hopPlan, p.Repair)
+	case len(steps) > 0 && f.balancer.Value != nil && f.isChanging():
+		return waiting(hopPlan, describeSteps(steps))
 	case p.Repair != "" && len(steps) > 0:
 		h = f.notReconciledHop(hopPlan, describeSteps(steps), "The "+p.Repair+".", signals.NotReplaced.Reason)
 	case len(steps) > 0:
@@ -279,7 +281,7 @@ func changesMoreThanMembers(s step.Step) bool {
 // controllerWorks reports whether the controller manager can be expected to apply the pending changes within a minute.
 func (f *serviceFacts) controllerWorks() bool {
 	problem, _ := f.controllerProblem(memberFailures...)
-	return problem == "" && !f.syncFails()
+	return problem == ""
 }
 
 // notPlannedHop returns the hop for a check that needs a result of the dry run, if there is none. subject is what is not known.

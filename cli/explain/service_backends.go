@@ -36,6 +36,9 @@ type backend struct {
 	unreachable bool
 	// monitored is true if a health monitor decides whether the member receives connections.
 	monitored bool
+	// awaitsMonitor is true if the member is still marked as down because its node has only just got a ready pod, and another
+	// member serves the port meanwhile.
+	awaitsMonitor bool
 }
 
 func (b *backend) drained() bool { return b.member.Weight != nil && *b.member.Weight == 0 }
@@ -63,7 +66,7 @@ func (b *backend) label() string {
 func (b *backend) passesHealthChecks() bool { return b.monitored && b.member.Operating == tree.Online }
 
 func (b *backend) failsHealthChecks() bool {
-	return b.shouldServe() && b.member.Operating == tree.Unhealthy
+	return b.shouldServe() && b.member.Operating == tree.Unhealthy && !b.awaitsMonitor
 }
 
 // backends are all members that serve the Service.
@@ -109,18 +112,21 @@ func (f *serviceFacts) hasOwnPool(l *tree.Listener) bool {
 func (f *serviceFacts) backends() *backends {
 	m := &backends{}
 	podNodes, known := f.nodesWithPods()
+	newPodNodes := f.nodesWithOnlyNewPods()
 	for _, port := range f.service.Spec.Ports {
 		l := f.listener(keyOf(port))
 		if !f.hasOwnPool(l) || f.members.Err != nil {
 			continue
 		}
 		podAt, planned := byTarget(f.targets(port)), f.plannedMembers(port)
+		anyOnline := slices.ContainsFunc(f.members.Value[l.Pool.ID], func(member tree.Member) bool { return member.Operating == tree.Online })
 		for _, member := range f.members.Value[l.Pool.ID] {
 			b := backend{key: l.Key(), poolID: l.Pool.ID, member: member, shouldRespond: true, monitored: f.monitored(l)}
 			if port.NodePort == 0 {
 				f.matchMemberToPod(&b, podAt[member.Target])
 			} else if n := f.nodeAt[member.Address]; n != nil {
 				b.node, b.host, b.shouldRespond = n, n, !f.hasLocalPolicy() || known && podNodes[n.Name]
+				b.awaitsMonitor = f.hasLocalPolicy() && newPodNodes[n.Name] && member.Operating == tree.Unhealthy && anyOnline
 			} else {
 				b.unrecognized = f.nodes.Err == nil
 			}
@@ -216,6 +222,18 @@ func (f *serviceFacts) nodesWithPods() (map[string]bool, bool) {
 		}
 	}
 	return found, f.endpoints.Err == nil
+}
+
+// nodesWithOnlyNewPods returns the nodes whose ready pods of the Service have all just become ready.
+func (f *serviceFacts) nodesWithOnlyNewPods() map[string]bool {
+	onlyNew := map[string]bool{}
+	for _, pod := range lists.Pointers(f.pods.Value) {
+		ready := first(pod.Status.Conditions, func(c *v1.PodCondition) bool { return c.Type == v1.PodReady && c.Status == v1.ConditionTrue })
+		if soFar, seen := onlyNew[pod.Spec.NodeName]; ready != nil && (soFar || !seen) {
+			onlyNew[pod.Spec.NodeName] = f.now.Sub(ready.LastTransitionTime.Time) < startupGracePeriod
+		}
+	}
+	return onlyNew
 }
 
 // readyEndpoints returns one endpoint for each ready pod.

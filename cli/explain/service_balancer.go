@@ -36,7 +36,7 @@ func (f *serviceFacts) vipHop() Hop {
 		return ok(hopVIP, b.VIP.Address)
 	case f.vipPortGone.Value && f.preview.Value.NeverStarted: // AllocateVIP.revert in octavia/controller/worker/v2/tasks/network_tasks.py
 		return affected(hopVIP, "Octavia removed the port of "+b.VIP.Address+", because the load balancer did not start", "")
-	case f.vipPortGone.Value && f.preview.Err != nil && b.Provisioning == tree.Failed:
+	case f.vipPortGone.Value && f.preview.Err != nil && b.Provisioning == tree.Failed && !b.Serves():
 		return affected(hopVIP, "port "+b.VIP.PortID+" of "+b.VIP.Address+" does not exist", "")
 	case f.vipPortGone.Value:
 		return broken(hopVIP, "port "+b.VIP.PortID+" of "+b.VIP.Address+" does not exist", "The VIP port was deleted, so nothing responds at this address.", f.missingVIPPortFix()...)
@@ -119,11 +119,11 @@ func (f *serviceFacts) balancerHop(m *backends) Hop {
 	switch {
 	case b.Provisioning.Pending() && f.stuck(b.UpdatedAt):
 		return broken(hopBalancer, evidence+" since "+b.UpdatedAt, "An Octavia operation has been pending for more than ten minutes and blocks all changes. Only your OpenStack administrator can reset it.",
-			text.Commandf("openstack loadbalancer show %s", b.ID), "# send this ID to your OpenStack administrator").unlessServing(b)
+			text.Commandf("openstack loadbalancer show %s", b.ID), "# send this ID to your OpenStack administrator").unlessServing(b.Serves())
 	case f.service.DeletionTimestamp != nil:
 		return f.deletionHop(b.ID)
 	case b.Provisioning == tree.Failed:
-		return broken(hopBalancer, evidence, f.causeOfError(), f.failedBalancerFix()...).unlessServing(b)
+		return broken(hopBalancer, evidence, f.causeOfError(), f.failedBalancerFix()...).unlessServing(b.Serves())
 	case b.Provisioning.Pending():
 		return waiting(hopBalancer, evidence+": an Octavia operation is in progress")
 	case b.AdminUp != nil && !*b.AdminUp:
@@ -159,9 +159,15 @@ func (f *serviceFacts) causeOfError() string {
 	return "The last operation on the load balancer failed. Octavia's logs show the reason."
 }
 
-// unlessServing downgrades a fault that blocks changes to a warning, if Octavia shows that the load balancer still serves.
-func (h Hop) unlessServing(b *tree.Balancer) Hop {
-	return h.degradedIf(b.Serves()).losslessIf(b.Serves())
+// unlessServing downgrades a fault to a warning if traffic passes despite it.
+func (h Hop) unlessServing(serves bool) Hop { return h.degradedIf(serves).losslessIf(serves) }
+
+// isChanging reports whether Octavia or the controller manager is changing the load balancer, and is not stuck. The load
+// balancer must exist. It is ACTIVE between the steps of a change.
+func (f *serviceFacts) isChanging() bool {
+	b := f.balancer.Value
+	betweenSteps := b.Provisioning == tree.Active && f.isProvisioning()
+	return (b.Provisioning.Pending() || betweenSteps) && !f.stuck(b.UpdatedAt)
 }
 
 // operatingHop checks the operating status of a load balancer that is provisioned and enabled.

@@ -2,7 +2,6 @@ package explain
 
 import (
 	"net/netip"
-	"slices"
 
 	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/access"
@@ -26,13 +25,10 @@ func (f *serviceFacts) requiredClients(key tree.Key) access.Clients {
 // knowsClients reports whether the dry run says which clients the Service is meant to admit.
 func (f *serviceFacts) knowsClients() bool { return f.preview.Value.Clients != nil }
 
-// exposureReasons are the reasons of the warnings with which a dry run reports that unwanted clients can connect.
-var exposureReasons = []string{spec.SourceRangesNotEnforced, spec.OpenAtGlobalAddress}
-
 // exposureHop reports whether clients that the Service does not allow can connect, and the controller manager cannot
 // prevent it. planHop reports what the controller manager will correct. hop is the one that restricts the clients.
 func (f *serviceFacts) exposureHop(hop string) Hop {
-	found := first(f.preview.Value.Warnings, func(n *spec.Notice) bool { return !n.Advice && slices.Contains(exposureReasons, n.Reason) })
+	found := first(f.preview.Value.Warnings, func(n *spec.Notice) bool { return n.Exposed })
 	switch {
 	case found != nil:
 		return broken(hop, "clients that the Service does not allow can connect", "The Service is not protected: "+oneLine(found.Message)+".",

@@ -44,7 +44,7 @@ func (f *serviceFacts) listenersHop() Hop {
 func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 	l, b := f.listener(key), f.balancer.Value
 	switch {
-	case l == nil && b.Provisioning.Pending():
+	case l == nil && f.isChanging():
 		return waiting(hopListeners, key.String()+" does not exist yet")
 	case l == nil:
 		return f.notReconciledHop(hopListeners, "there is no listener for "+key.String(),
@@ -188,7 +188,7 @@ func (f *serviceFacts) poolsHop(m *backends) Hop {
 func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 	key, p := l.Key(), f.pool(l)
 	switch {
-	case p == nil && f.balancer.Value.Provisioning.Pending():
+	case p == nil && f.isChanging():
 		return waiting(hopPools, "the listener for "+key.String()+" has no pool yet")
 	case p == nil:
 		return f.notReconciledHop(hopPools, "the listener for "+key.String()+" has no pool", "The listener has no pool, so it refuses every connection. If the controller manager is running, it creates one within minutes.")

@@ -21,7 +21,7 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 		return unknown(hopMembers, f.members.Err)
 	case b == nil:
 		return f.missingHop(hopMembers)
-	case b.Provisioning.Pending() && len(m.missing) > 0:
+	case f.isChanging() && len(m.missing) > 0:
 		return waiting(hopMembers, joinTruncated(m.missing)+" will be added")
 	case len(m.all) == 0 && len(m.missing) == 0 && f.cannotHaveMembers():
 		return affected(hopMembers, "the load balancer has no members", "")
@@ -41,6 +41,7 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 		lostItsPods := !b.shouldRespond && !nodestate.Ready(b.host)
 		return lostItsPods && b.passesHealthChecks() && b.inRotation()
 	})
+	awaited := m.names(func(b *backend) bool { return b.awaitsMonitor })
 	total := len(m.names(func(*backend) bool { return true }))
 	answer := len(m.names(func(b *backend) bool { return b.member.Operating == tree.Online }))
 	switch {
@@ -48,6 +49,8 @@ func (f *serviceFacts) membersHop(m *backends) Hop {
 		return h
 	case len(undetected) > 0:
 		return waiting(hopMembers, "the health monitor has not noticed yet that no pod is ready on "+joinTruncated(undetected))
+	case len(awaited) > 0:
+		return waiting(hopMembers, "the health monitor has not noticed yet that a pod is ready on "+joinTruncated(awaited))
 	case !slices.ContainsFunc(m.all, func(b backend) bool { return b.monitored }):
 		return ok(hopMembers, step.Count(total, "member")+", without a health monitor")
 	case f.hasLocalPolicy():

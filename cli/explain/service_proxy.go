@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/lists"
 	"underlay/internal/nodestate"
@@ -102,18 +103,18 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 	if len(hosts) == 0 {
 		return none(hopProxy, "no node is expected to receive traffic")
 	}
+	ready := lists.Filter(hosts, func(host *nodeFacts) bool { return nodestate.Ready(host.node) }) // the others show no pod as ready
+	h := f.proxyPodsHop(m, ready)
 	if down := f.hostsOf(m, func(b *backend) bool { return !nodestate.Ready(b.host) && !b.passesHealthChecks() }); len(down) > 0 {
-		return f.notReadyHop(m, down).degradedIf(len(down) < len(hosts))
+		return mergeWorst(h, f.notReadyHop(m, down).degradedIf(len(down) < len(hosts)))
 	}
-	hosts = lists.Filter(hosts, func(host *nodeFacts) bool { return nodestate.Ready(host.node) }) // the others show no pod as ready
-	if len(hosts) == 0 {
+	switch {
+	case len(ready) == 0:
 		return ok(hopProxy, "no node is Ready, but the members pass their health checks")
-	}
-	h := f.proxyPodsHop(hosts)
-	if h.State != OK {
+	case h.State != OK:
 		return h
 	}
-	h.Evidence = step.Count(len(hosts), "node") + " Ready" + h.Evidence
+	h.Evidence = step.Count(len(ready), "node") + " Ready" + h.Evidence
 	if check := f.service.Spec.HealthCheckNodePort; f.hasLocalPolicy() && check != 0 && f.balancer.Value.Provider != tree.OVN {
 		h.Evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
 	}
@@ -138,7 +139,7 @@ func (f *serviceFacts) notReadyHop(m *backends, down []*nodeFacts) Hop {
 const proxyNameLabel = "service.kubernetes.io/service-proxy-name"
 
 // proxyPodsHop checks the pods of kube-proxy, or of its replacement.
-func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
+func (f *serviceFacts) proxyPodsHop(m *backends, hosts []*nodeFacts) Hop {
 	if _, other := f.service.Labels[proxyNameLabel]; other && !f.usesPodMembers() {
 		return unchecked(hopProxy, "kube-proxy ignores a Service with the label "+proxyNameLabel)
 	}
@@ -146,24 +147,38 @@ func (f *serviceFacts) proxyPodsHop(hosts []*nodeFacts) Hop {
 	if len(p.pods) == 0 || f.usesPodMembers() {
 		return ok(hopProxy)
 	}
-	var failing, without []string
+	// The rules of a proxy stay in the kernel while its pod is replaced. Passing health checks show that they do.
+	unproven := sets.New(f.hostsOf(m, func(b *backend) bool { return !b.passesHealthChecks() })...)
+	var failing, without, starting []string
+	allForward := true
 	for _, host := range hosts {
 		switch pod := p.pods[host.node.Name]; {
 		case pod == nil && host.node.Labels[v1.LabelOSStable] != "windows": // on Windows, the proxy's pods have different labels
-			without = append(without, host.node.Name)
-		case pod != nil && !podReady(pod):
-			failing = append(failing, pod.Name)
+			without, allForward = append(without, host.node.Name), allForward && !unproven.Has(host)
+		case pod == nil, podReady(pod):
+		case !podProblemOf(pod).inPod && f.now.Sub(pod.CreationTimestamp.Time) < startupGracePeriod:
+			starting = append(starting, pod.Name)
+		default:
+			failing, allForward = append(failing, pod.Name), allForward && !unproven.Has(host)
 		}
 	}
-	serves := len(failing)+len(without) < len(hosts)
+	serves := allForward || len(failing)+len(without) < len(hosts)
 	notReady, missing := p.causes()
+	findPods := []text.Command{
+		"# compare the node selector and tolerations of the DaemonSet with the node:",
+		text.Commandf("kubectl -n %s describe daemonset -l %s", p.namespace, appLabel+"="+p.app),
+	}
 	switch {
 	case len(failing) > 0:
 		return broken(hopProxy, "pods that are not ready: "+joinTruncated(failing), notReady,
-			text.Commandf("kubectl -n %s describe pod %s", p.namespace, failing[0]), text.Commandf("kubectl -n %s logs %s", p.namespace, failing[0])).degradedIf(serves)
+			text.Commandf("kubectl -n %s describe pod %s", p.namespace, failing[0]), text.Commandf("kubectl -n %s logs %s", p.namespace, failing[0])).
+			degradedIf(serves).losslessIf(allForward)
+	case len(without) > 0 && allForward:
+		return uncertain(hopProxy, p.name+" has no pod on "+joinTruncated(without)+", but the health checks pass", missing, findPods...)
 	case len(without) > 0:
-		return broken(hopProxy, p.name+" has no pod on "+joinTruncated(without), missing,
-			"# compare the node selector and tolerations of the DaemonSet with the node:", text.Commandf("kubectl -n %s describe daemonset -l %s", p.namespace, appLabel+"="+p.app)).degradedIf(serves)
+		return broken(hopProxy, p.name+" has no pod on "+joinTruncated(without), missing, findPods...).degradedIf(serves)
+	case len(starting) > 0:
+		return waiting(hopProxy, "pods that are starting: "+joinTruncated(starting))
 	}
 	return ok(hopProxy, " and running "+p.name)
 }

@@ -103,8 +103,15 @@ func TestService_Setups(t *testing.T) {
 			}
 		}, want{"pools", "cannot detect", "externalTrafficPolicy"}},
 
-		"kube-proxy on one node of two": {func(w *cluster) { w.service(); w.readyKubeProxy(0) }, want{"kube-proxy", "no kube-proxy pod", "describe daemonset"}},
-		"kube-proxy on both":            {func(w *cluster) { w.service(); w.readyKubeProxy(0); w.readyKubeProxy(1) }, want{}},
+		"kube-proxy on one node of two": {func(w *cluster) {
+			w.configure("manage-security-groups=true")
+			w.service()
+			w.readyKubeProxy(0)
+		}, want{"kube-proxy", "no kube-proxy pod", "describe daemonset"}},
+		"kube-proxy on one node of two that both pass their health checks": {
+			func(w *cluster) { w.service(); w.readyKubeProxy(0) }, want{cause: "no pod on worker-1, but the health checks pass"},
+		},
+		"kube-proxy on both": {func(w *cluster) { w.service(); w.readyKubeProxy(0); w.readyKubeProxy(1) }, want{}},
 		"another proxy": {func(w *cluster) {
 			w.service(func(s *v1.Service) { s.Labels = map[string]string{"service.kubernetes.io/service-proxy-name": "other"} })
 		}, want{cause: "not checked: kube-proxy ignores"}},

@@ -227,6 +227,7 @@ func TestService_EveryHop(t *testing.T) {
 			w.members("ERROR")
 			w.kubeProxy("kube-proxy-a", "worker-0")
 			w.kubeProxy("kube-proxy-b", "worker-1")
+			time.Sleep(time.Minute)
 		}, want{"kube-proxy", "Without kube-proxy", "logs kube-proxy-a"}},
 		"a node is not Ready, and passes its health checks": {func(w *cluster) {
 			w.changeNode(func(n *v1.Node) { n.Status.Conditions[0].Status = v1.ConditionUnknown })

@@ -189,9 +189,10 @@ func (v ipv6Access) checkGlobalVIP() (result findings) {
 		if v.keepsPublicIPv6Access() {
 			advice = "list the clients in " + source.Field + ", or ::/0 for all"
 		}
+		intended := v.keepsPublicIPv6Access()
 		result.addMissing(missingProtection{
 			problem: problem.Problem{Key: setting.InternalLB, Message: "cannot be enforced at a global IPv6 address: " + found.cause, Advice: advice},
-			warning: problem.Notice{Reason: problem.OpenAtGlobalAddress, Advice: v.keepsPublicIPv6Access(), Message: fmt.Sprintf(
+			warning: problem.Notice{Reason: problem.OpenAtGlobalAddress, Advice: intended, Exposed: !intended, Message: fmt.Sprintf(
 				"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, source.Field)},
 			widens: forAllPorts(!v.wasReachableOverIPv6()), unenforced: true,
 		})

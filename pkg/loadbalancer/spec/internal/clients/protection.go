@@ -81,7 +81,7 @@ func (s *service) unenforcedRestriction(reason, cause, advice string, affects fu
 	}
 	return missingProtection{
 		problem: problem.Problem{Key: key, Message: "cannot be enforced: " + cause, Advice: advice},
-		warning: problem.Notice{Reason: reason, Message: key + " is not enforced: " + cause + "; " + advice},
+		warning: problem.Notice{Reason: reason, Exposed: true, Message: key + " is not enforced: " + cause + "; " + advice},
 		affects: affects, widens: forAllPorts(s.losesListenerRestriction()), unenforced: true,
 	}
 }

@@ -52,6 +52,8 @@ type Notice struct {
 	// Advice is true if the warning is only informational: clients are not affected, and no required feature is
 	// missing. See NotAsAsked.
 	Advice bool
+	// Exposed is true if the warning says that clients which the Service does not allow can connect.
+	Exposed bool
 }
 
 // In returns the problems in an error of Read or Resolve.
