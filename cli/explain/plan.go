@@ -199,10 +199,8 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 		h = broken(hopPlan, "changes to the Service are not being applied", "The Service's configuration cannot be applied: "+cloud.Text(p.Err), f.describeCommand(), correctManifest)
 	case onlyUpdatesMembers && f.controllerWorks() && first(path, (*Hop).Faulty) == nil:
 		return waiting(hopPlan, "the members are being updated: "+describeSteps(steps))
-	case p.Repair != "" && len(steps) > 0 && f.isProvisioning():
-		return waiting(hopPlan, p.Repair)
-	case len(steps) > 0 && f.balancer.Value != nil && f.isChanging():
-		return waiting(hopPlan, describeSteps(steps))
+	case len(steps) > 0 && f.isApplyingPlan():
+		return waiting(hopPlan, cmp.Or(p.Repair, describeSteps(steps)))
 	case p.Repair != "" && len(steps) > 0:
 		h = f.notReconciledHop(hopPlan, describeSteps(steps), "The "+p.Repair+".", signals.NotReplaced.Reason)
 	case len(steps) > 0:
@@ -265,6 +263,12 @@ const causeDrift = "The OpenStack resources differ from what the Service and clo
 func (f *serviceFacts) isProvisioning() bool {
 	ready := meta.FindStatusCondition(f.service.Status.Conditions, loadbalancer.ConditionReady)
 	return ready != nil && ready.Reason == "Provisioning" && !f.controllerHop.Faulty()
+}
+
+// isApplyingPlan reports whether the load balancer is being replaced or changed.
+func (f *serviceFacts) isApplyingPlan() bool {
+	replacing := f.preview.Value.Repair != "" && f.isProvisioning()
+	return replacing || f.balancer.Value != nil && f.isChanging()
 }
 
 // changesMoreThanMembers reports whether a step does more than update the members, or the security groups of their ports.
