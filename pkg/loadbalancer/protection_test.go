@@ -164,6 +164,25 @@ func TestPeerPorts_RangesAddedAfterPortChanged(t *testing.T) {
 	})
 }
 
+// The listener on 80 still exists when those on 443 and 1027 would be added, so the last one would get the peer port 1027.
+func TestPeerPorts_PortsChangeWhileBalancerStarts(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 1)
+		p := w.start()
+		w.service("web", fromOffice, tcp(80))
+		pass(5 * time.Second)
+		p.end()
+		w.change("web", func(s *v1.Service) {
+			firstPortAt(443)(s)
+			addPort(1027)(s)
+		})
+		defer w.start().end()
+		pass(10 * time.Minute)
+		w.wantListeners(443)
+		w.wantCondition("web", "False Refused", "not opening TCP/1027")
+	})
+}
+
 func TestTLSToMembers_KeptWhenProxyProtocolIsAdded(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 1)

@@ -37,7 +37,8 @@ func (g *gate) checkPeerPorts() (result findings) {
 		result.addMissing(g.unenforcedRestriction(problem.SourceRangesNotEnforced, cause, advice, affects))
 	}
 	isNew := func(p *Port) bool { return !g.serves(p) }
-	changesBalancer := g.Facts.Balancer != nil && (g.wasPublished() || g.Facts.Shared)
+	// The ports of a Service can change before it has an address, so any listener may have replaced others.
+	changesBalancer := g.Facts.Balancer != nil && (g.wasPublished() || g.Facts.Shared || len(g.Facts.Balancer.Listeners) > 0)
 	addsListener := func(p *Port) bool { return changesBalancer && isNew(p) && g.actualListener(p.Key) == nil }
 	for _, p := range lists.Pointers(g.Ports) {
 		switch {
