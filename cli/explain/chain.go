@@ -118,7 +118,10 @@ func (c *Chain) chooseRootCause() {
 // explains reports whether a faulty hop can be the reason why an Affected hop fails. A fault that loses no packets does not
 // explain a failure that does.
 func (c *Chain) explains(failure *Hop) bool {
-	return slices.ContainsFunc(c.Hops, func(h Hop) bool { return h.Faulty() && !h.independent && (!h.lossless || failure.lossless) })
+	return slices.ContainsFunc(c.Hops, func(h Hop) bool {
+		severeEnough := !h.lossless || failure.lossless
+		return h.Faulty() && !h.independent && severeEnough
+	})
 }
 
 // verifyCommand is suggested when the APIs show no cause, because it tests with real traffic.

@@ -63,7 +63,8 @@ func (f *nodeFacts) inOtherCloud() bool {
 	otherRegion := id.Region != "" && f.config.Global.Region != "" && id.Region != f.config.Global.Region
 	virtual := f.node.Labels["type"] == "virtual-kubelet"
 	noServer := f.servers.Err == nil && len(f.servers.Value) == 0
-	return (otherCloud || otherRegion || virtual) && noServer
+	elsewhere := otherCloud || otherRegion || virtual
+	return elsewhere && noServer
 }
 
 // machineHop checks whether packets for the node's address reach a running server. It combines the checks of the

@@ -126,7 +126,8 @@ func (f *serviceFacts) backends() *backends {
 				f.matchMemberToPod(&b, podAt[member.Target])
 			} else if n := f.nodeAt[member.Address]; n != nil {
 				b.node, b.host, b.shouldRespond = n, n, !f.hasLocalPolicy() || known && podNodes[n.Name]
-				b.awaitsMonitor = f.hasLocalPolicy() && newPodNodes[n.Name] && member.Operating == tree.Unhealthy && anyOnline
+				hasNewLocalPod := f.hasLocalPolicy() && newPodNodes[n.Name]
+				b.awaitsMonitor = hasNewLocalPod && member.Operating == tree.Unhealthy && anyOnline
 			} else {
 				b.unrecognized = f.nodes.Err == nil
 			}

@@ -38,7 +38,8 @@ func (g *gate) checkPeerPorts() (result findings) {
 	}
 	isNew := func(p *Port) bool { return !g.serves(p) }
 	// The ports of a Service can change before it has an address, so any listener may have replaced others.
-	changesBalancer := g.Facts.Balancer != nil && (g.wasPublished() || g.Facts.Shared || len(g.Facts.Balancer.Listeners) > 0)
+	isInUse := g.wasPublished() || g.Facts.Shared
+	changesBalancer := g.Facts.Balancer != nil && (isInUse || len(g.Facts.Balancer.Listeners) > 0)
 	addsListener := func(p *Port) bool { return changesBalancer && isNew(p) && g.actualListener(p.Key) == nil }
 	for _, p := range lists.Pointers(g.Ports) {
 		switch {
