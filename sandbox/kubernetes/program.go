@@ -42,6 +42,12 @@ const (
 // Start needs, and kubectl for the user.
 var DefaultPrograms = []string{Etcd, APIServer, ControllerManager, Kubectl}
 
+// AwaitDefinitions are the arguments with which kubectl waits until all custom resource definitions are served. It first waits
+// for their names, because kubectl fails on a definition that has no conditions yet.
+var AwaitDefinitions = []string{
+	"wait", "crd", "--all", "--for=jsonpath={.status.acceptedNames.listKind}", "--for=condition=Established", "--timeout=5m",
+}
+
 // DemoPrograms are the fewest with which Start works.
 var DemoPrograms = []string{Etcd, APIServer, NodeIPAM}
 

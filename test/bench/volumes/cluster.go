@@ -87,7 +87,7 @@ func (c *cluster) applyManifests(ctx context.Context, folder string) error {
 	for _, name := range []string{"service-accounts.yaml", "cluster-role.yaml", "role.yaml", "csi-driver.yaml", "storage-classes.yaml"} {
 		create = append(create, "--filename="+filepath.Join(folder, name))
 	}
-	for _, args := range [][]string{create, {"wait", "crd", "--all", "--for=condition=Established", "--timeout=5m"}} {
+	for _, args := range [][]string{create, kube.AwaitDefinitions} {
 		args = append(args, "--kubeconfig="+c.plane.Kubeconfig(), "--cache-dir="+c.plane.KubectlCache())
 		if output, err := exec.CommandContext(ctx, c.kubectl, args...).CombinedOutput(); err != nil {
 			return fmt.Errorf("kubectl %s: %w: %s", args[0], err, output)

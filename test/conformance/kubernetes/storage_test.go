@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	kube "underlay/sandbox/kubernetes"
 	"underlay/sandbox/pace"
 	"underlay/test/internal/lab"
 )
@@ -65,7 +66,7 @@ func (c *cluster) deployDriver(b built) {
 	c.kubectl("-n", "kube-system", "create", "configmap", "limit", "--from-literal=cloud.conf=[BlockStorage]\nnode-volume-attach-limit=12\n")
 	c.kubectl("-n", "kube-system", "patch", "daemonset/csi-cinder-nodeplugin", "--patch",
 		"spec: {template: {spec: {volumes: [{name: config, configMap: {name: limit}}]}}}")
-	c.kubectl("wait", "--for=condition=Established", "customresourcedefinitions", "--all")
+	c.kubectl(kube.AwaitDefinitions...)
 	c.kubectl("apply", "-f", "testdata/capacity-role.yaml", "-f", "testdata/claim-size.yaml", "-f", "testdata/claims-first.yaml", "-f", "testdata/classes.yaml")
 	c.addNodes(slices.Concat(b.Images, b.Options.SidecarImages(), []string{b.Options.DriverImage}), c.sshFiles())
 	c.startSSH()

@@ -113,7 +113,7 @@ func (c Cluster) define(ctx context.Context) error {
 	if err := c.runKubectl(ctx, "create", "--filename="+strings.Join(files, ",")); err != nil {
 		return err
 	}
-	return c.runKubectl(ctx, "wait", "--for=condition=Established", "--timeout=60s", "--filename="+strings.Join(files, ","))
+	return c.runKubectl(ctx, kube.AwaitDefinitions...)
 }
 
 // Install installs a release as `helm install --create-namespace` does.
