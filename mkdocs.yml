@@ -24,6 +24,7 @@ nav:
       - Quickstart: tutorial/local-demo.md
       - Install: how-to/deploy.md
       - Kustomize and static pods: how-to/deploy-without-helm.md
+      - Argo CD or Flux: how-to/deploy-with-gitops.md
       - Images and charts: how-to/publish.md
       - Application credentials: how-to/create-a-credential.md
       - Terraform, Cluster API, k3s: how-to/use-a-cluster-installer.md
@@ -31,7 +32,7 @@ nav:
   - Load balancers:
       - Expose a Service: how-to/expose-a-service.md
       - Ingress, TLS and pod backends: how-to/run-an-ingress-controller.md
-      - Resize, update or repair: how-to/update-a-load-balancer.md
+      - Update or replace: how-to/update-a-load-balancer.md
   - Volumes:
       - PVCs and snapshots: how-to/use-volumes.md
       - Backups and Velero: how-to/back-up-volumes.md
@@ -41,6 +42,7 @@ nav:
       - Native routing on one subnet: how-to/use-native-routing.md
       - Nodes without a CNI plugin: how-to/run-without-a-cni-plugin.md
   - Operations:
+      - how-to/maintain-nodes.md
       - Nodes and failover: how-to/manage-nodes.md
       - Monitoring: how-to/monitor.md
       - how-to/change-cloud-conf.md
@@ -55,21 +57,29 @@ nav:
       - Multi-tenancy: how-to/isolate-tenants.md
   - Troubleshooting:
       - how-to/diagnose-a-cluster.md
+      - Installation: how-to/troubleshoot-the-installation.md
       - Load balancers: how-to/troubleshoot-load-balancers.md
       - Volumes: how-to/troubleshoot-volumes.md
       - Nodes and pod routes: how-to/troubleshoot-nodes-and-routes.md
   - Reference:
       - Project status: reference/project-status.md
       - Ports and privileges: reference/security.md
+      - Installation: reference/installation.md
+      - Load balancers: reference/load-balancers.md
+      - reference/load-balancer-access.md
+      - Volumes: reference/volumes.md
+      - Nodes: reference/nodes.md
+      - CNI plugins: reference/cni-plugins.md
       - Service annotations: reference/annotations.md
       - cloud.conf: reference/cloud-conf.md
       - StorageClass parameters: reference/volume-parameters.md
       - CCM Helm chart values: reference/ccm-chart.md
       - CSI Helm chart values: reference/csi-chart.md
       - CLI reference: reference/commands.md
-      - CLI JSON output: reference/cli-output.md
+      - CLI output: reference/cli-output.md
       - CCM flags: reference/flags.md
       - CSI driver flags: reference/csi-flags.md
+      - reference/alerts.md
       - Events: reference/events.md
       - Metrics: reference/metrics.md
       - Stuck volume states: reference/volume-states.md

@@ -12,7 +12,7 @@ import (
 // These sections of the manual describe the repairs for Services.
 const (
 	manualFloatingIP     advice.Section = "docs/how-to/troubleshoot-load-balancers.md#the-floating-ip-does-not-point-to-the-load-balancer"
-	manualAddressChanged advice.Section = "docs/how-to/update-a-load-balancer.md#if-the-address-is-lost"
+	manualAddressChanged advice.Section = "docs/reference/load-balancers.md#if-the-address-is-lost"
 	manualStatusWriter   advice.Section = "docs/how-to/troubleshoot-load-balancers.md#another-controller-overwrites-the-status"
 	manualServiceRouter  advice.Section = "docs/how-to/troubleshoot-load-balancers.md#the-router-does-not-connect-the-clients"
 	manualVIPPort        advice.Section = "docs/how-to/troubleshoot-load-balancers.md#the-vip-port-was-deleted"

@@ -18,14 +18,14 @@ Annotation values are strings, so quote numbers and booleans. For examples, see 
 - In per-port annotations, ` + "`PORT`" + ` is the port's name or number. The name takes precedence over the number, and both override the Service-wide annotation. Kubernetes allows 63 characters after the slash.
 - A default is a value or a [cloud.conf](cloud-conf.md) setting; "class" means the Service's ` + "`[LoadBalancerClass]`" + `. Defaults do not override [preserved settings](../how-to/move-to-underlay.md#preserved-manual-settings).
 - "Requires" gives the minimum Octavia API version and any unsupported providers. An unsupported setting causes a warning, or an error if ignoring it would allow more clients or weaken TLS.
-- Unknown annotations and [invalid values](../how-to/move-to-underlay.md#invalid-annotation-values) cause warnings. An unknown annotation that may mean a protection [keeps new ports closed](#unknown-annotations-and-keys).
+- Unknown annotations and [invalid values](../how-to/move-to-underlay.md#invalid-annotation-values) cause warnings. An unknown annotation that resembles a security setting [keeps new ports closed](#unknown-annotations-and-keys).
 - "Only in Underlay" marks annotations that Underlay introduced.
 `
 
 const unknownAnnotationsHead = `
 ## Unknown annotations and keys
 
-An unknown annotation or ` + "`cloud.conf`" + ` key that may mean internal, source ranges or TLS keeps new ports closed until you correct or remove it.
+An unknown annotation or ` + "`cloud.conf`" + ` key keeps new ports closed if its name resembles a setting for internal load balancers, source ranges or TLS. Correct or remove it.
 
 - A Service that already serves keeps its ports, its address and its protections, and gets a Warning. If it loses its floating IP, it gets another one.
 - An internal Service stays internal, even if its ` + "`load-balancer-settings`" + ` annotation is erased. To make it public, set ` + "`service.beta.kubernetes.io/openstack-internal-load-balancer`" + ` to ` + "`\"false\"`" + `.

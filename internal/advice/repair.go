@@ -7,7 +7,7 @@ import (
 	"underlay/internal/text"
 )
 
-// Section is a section of the manual, as a path in the release's tree, such as "docs/how-to/monitor.md#alerts".
+// Section is a section of the manual, as a path in the release's tree, such as "docs/reference/alerts.md".
 type Section string
 
 // Repair is a suggested command that can interrupt something that works. A command that only reads or adds access is

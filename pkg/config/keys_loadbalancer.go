@@ -87,7 +87,7 @@ var vipKeys = []Key{
 		Meaning: "Do not assign floating IPs to load balancers.",
 		field:   at(func(l *LoadBalancer) any { return &l.InternalLB })},
 	{Name: "keep-floatingip", Kind: Bool, Default: "false", UsedBy: Controller,
-		Meaning: "[Keep the floating IP](../how-to/expose-a-service.md#when-a-floating-ip-is-released) of each Service whose annotation `keep-floatingip` is not `false`. Kept addresses count against the quota until you delete them.",
+		Meaning: "[Keep the floating IP](load-balancers.md#when-a-floating-ip-is-released) of each Service whose annotation `keep-floatingip` is not `false`. Kept addresses count against the quota until you delete them.",
 		field:   at(func(l *LoadBalancer) any { return &l.KeepFloatingIP })},
 }
 

@@ -28,7 +28,7 @@ var (
 	eventServerNotFound = declareEvent(telemetry.Event{
 		Reason: "NodeServerNotFound", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized, Harm: telemetry.NoLoss,
 		Meaning: "The Node has no provider ID, and no server in the project matches its system UUID or name.",
-		Advice:  "Check the server name, and the project and region in cloud.conf. If the server was deleted and the Node remains, see [Node deletion](../how-to/manage-nodes.md#node-deletion).",
+		Advice:  "Check the server name, and the project and region in cloud.conf. If the server was deleted and the Node remains, see [Node deletion](nodes.md#node-deletion).",
 	})
 	eventAmbiguous = declareEvent(telemetry.Event{
 		Reason: "NodeServerAmbiguous", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized, Harm: telemetry.NoLoss,
@@ -72,7 +72,7 @@ var (
 	})
 	eventOutOfService = declareEvent(telemetry.Event{
 		Reason: "NodeOutOfService", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.InService, Harm: telemetry.NoLoss,
-		Meaning: "The server was deleted, so Underlay [tainted the Node](../how-to/manage-nodes.md#volumes-of-a-deleted-server) to release its volumes.",
+		Meaning: "The server was deleted, so Underlay [tainted the Node](nodes.md#volumes-of-a-deleted-server) to release its volumes.",
 		Advice:  "None. kubectl get volumeattachments shows what is still attached.",
 	})
 	eventFailover = declareEvent(telemetry.Event{

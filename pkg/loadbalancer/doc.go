@@ -59,6 +59,6 @@
 //	internal/health    detection of load balancers that are unresponsive or have no traffic
 //	internal/stored    the format of the state that is stored on a Service (pure)
 //
-// docs/how-to/update-a-load-balancer.md describes the behavior, and docs/developing/design-of-load-balancers.md the rare cases
+// docs/reference/load-balancers.md describes the behavior, and docs/developing/design-of-load-balancers.md the rare cases
 // and how to add a setting.
 package loadbalancer

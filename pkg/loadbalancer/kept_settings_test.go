@@ -197,7 +197,7 @@ func TestTakeover_NoUnaskedMonitor(t *testing.T) {
 	}
 }
 
-// docs/how-to/update-a-load-balancer.md#drift-and-automatic-repair: Underlay does not revert admin_state_up.
+// docs/reference/load-balancers.md#drift-and-automatic-repair: Underlay does not revert admin_state_up.
 func TestMembers_DisabledStaysDisabled(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)

@@ -158,14 +158,14 @@ func TestEveryAlertHasCaseAndRow(t *testing.T) {
 	for _, s := range downtimes {
 		tested = append(tested, s.want...)
 	}
-	guide := string(readFile(t, "../../docs/how-to/monitor.md"))
+	guide := string(readFile(t, "../../docs/reference/alerts.md"))
 	for _, g := range manifestRules(t) {
 		for _, rule := range g.Rules {
 			if !strings.Contains(strings.Join(tested, " "), rule.Alert+"{") {
 				t.Errorf("no scenario fires %s", rule.Alert)
 			}
 			if row := "| `" + rule.Alert + "` | " + rule.Labels["severity"] + ", " + rule.For + " |"; !strings.Contains(guide, row) {
-				t.Errorf("the monitoring guide lacks the row %s", row)
+				t.Errorf("the alert reference lacks the row %s", row)
 			}
 		}
 	}

@@ -22,8 +22,11 @@ import (
 	"underlay/test/internal/sidecars"
 )
 
-// kindsOfOthers configure programs whose definitions the tests do not have.
+// kindsOfOthers configure programs whose definitions this test does not have. test/e2e/guides applies those of Argo CD and Flux.
 var kindsOfOthers = []schema.GroupKind{
+	{Group: "argoproj.io", Kind: "Application"},
+	{Group: "helm.toolkit.fluxcd.io", Kind: "HelmRelease"},
+	{Group: "source.toolkit.fluxcd.io", Kind: "GitRepository"},
 	{Group: "gateway.networking.k8s.io", Kind: "Gateway"},
 	{Group: "operator.tigera.io", Kind: "Installation"},
 }

@@ -1,4 +1,4 @@
-# Alerting rules for Prometheus. docs/how-to/monitor.md explains how to load them, and what each alert means.
+# Alerting rules for Prometheus. docs/how-to/monitor.md explains how to load them, and docs/reference/alerts.md what they mean.
 #
 # The labels cluster, namespace and job identify one program of one cluster. The first two may be missing.
 #

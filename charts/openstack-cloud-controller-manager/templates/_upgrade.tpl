@@ -149,7 +149,7 @@ the last one is replaced, and others may be bound to it.
 {{- define "openstack-cloud-controller-manager.noteDefaults" -}}
   {{- $inherited := eq (toString .Installed.kept.dnsPolicy) "ClusterFirstWithHostNet" -}}
   {{- if and $inherited (eq .Values.dnsPolicy "ClusterFirstWithHostNet") (eq (toString .Values.hostNetwork) "true") -}}
-    {{- include "openstack-cloud-controller-manager.note" (list . "The pods keep dnsPolicy ClusterFirstWithHostNet, so they need CoreDNS, which cannot start on a node until they have initialized it. If the nodes can resolve the OpenStack host names, set dnsPolicy=ClusterFirst to avoid this deadlock. See docs/how-to/deploy.md#dial-tcp-lookup-keystone-no-such-host.") -}}
+    {{- include "openstack-cloud-controller-manager.note" (list . "The pods keep dnsPolicy ClusterFirstWithHostNet, so they need CoreDNS, which cannot start on a node until they have initialized it. If the nodes can resolve the OpenStack host names, set dnsPolicy=ClusterFirst to avoid this deadlock. See docs/how-to/troubleshoot-the-installation.md#dial-tcp-lookup-keystone-no-such-host.") -}}
   {{- end -}}
   {{- $monitor := .Values.serviceMonitor -}}
   {{- $isNew := or .Installed.other (not .Installed.workload) -}}

@@ -29,7 +29,7 @@ var (
 	FloatSubnetTags = addressGroup.declare(Annotation{Name: "floating-subnet-tags", Kind: List, Default: "class, `floating-subnet-tags`", Upstream: true,
 		Meaning: "Tags of the subnets that the floating IP may come from: any of them, all of them after `&`; a leading `!` negates."})
 	KeepFloatingIP = addressGroup.declare(Annotation{Name: "keep-floatingip", Kind: Bool, Default: "`keep-floatingip`", Upstream: true,
-		Meaning: "Keep the floating IP when the Service is deleted or becomes internal. See the [release rules](../how-to/expose-a-service.md#when-a-floating-ip-is-released)."})
+		Meaning: "Keep the floating IP when the Service is deleted or becomes internal. See the [release rules](load-balancers.md#when-a-floating-ip-is-released)."})
 	PortDescription = addressGroup.declare(Annotation{Name: "port-description", Kind: Text, MaxLength: MaxTextLength,
 		Meaning: "Description of the VIP port, to which the floating IP is attached. At most 255 characters."})
 	PublishedHostname = addressGroup.declare(Annotation{Name: "hostname", Kind: Hostname, Upstream: true,

@@ -199,7 +199,7 @@ var (
 	EnableMonitor = monitorGroup.declare(Annotation{Name: "enable-health-monitor", Kind: Bool, PerPort: true, Default: "`create-monitor`; `true` with `externalTrafficPolicy: Local`", Upstream: true,
 		Meaning: "Enable health checks. With `externalTrafficPolicy: Local`, they query kube-proxy for local pods. " +
 			"Adopted load balancers and providers other than `amphora` get a new monitor only if you set this or `create-monitor`. " +
-			"With `ovn`, [only the nodes with a pod are members](../how-to/expose-a-service.md#client-source-ip-with-ovn) instead."})
+			"With `ovn`, [only the nodes with a pod are members](load-balancers.md#local-traffic-policy-with-ovn) instead."})
 	MonitorPath = monitorGroup.declareRow(Row{
 		Annotation: Annotation{Name: "health-monitor-http-path", Kind: Path, MaxLength: 2048, PerPort: true, Needs: "not `ovn`",
 			Meaning: "The HTTP health check path for TCP ports. Requests use HTTP/1.0 without a `Host` header, and the PROXY protocol if enabled. " +

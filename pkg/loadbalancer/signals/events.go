@@ -21,7 +21,7 @@ var (
 		Reason: "LoadBalancerAddressChanged", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired, Harm: telemetry.TrafficLoss,
 		Meaning: "The Service has a new address that it did not request. Its floating IP was deleted or attached to something else, " +
 			"or its private or IPv6 address was unavailable when the load balancer was recreated. The message has both addresses and the cause.",
-		Advice: "Update DNS records and clients, or [get the previous address back](../how-to/update-a-load-balancer.md#if-the-address-is-lost).",
+		Advice: "Update DNS records and clients, or [get the previous address back](load-balancers.md#if-the-address-is-lost).",
 	}
 	StatusOverwritten = telemetry.Event{
 		Reason: "StatusOverwritten", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced, Harm: telemetry.PossibleLoss,
@@ -31,13 +31,13 @@ var (
 	}
 	FloatingIPKept = telemetry.Event{
 		Reason: "FloatingIPKept", Type: v1.EventTypeNormal, Object: "Service",
-		Meaning: "An unused floating IP was [not released](../how-to/expose-a-service.md#when-a-floating-ip-is-released), although `keep-floatingip` is not `true`.",
+		Meaning: "An unused floating IP was [not released](load-balancers.md#when-a-floating-ip-is-released), although `keep-floatingip` is not `true`.",
 		Advice: "If this cluster allocated the address and you no longer need it, release it with `openstack floating ip delete ADDRESS`. " +
 			"You cannot get the same address again. If this cluster did not allocate it, ask its owner.",
 	}
 	ClientsLimited = telemetry.Event{
 		Reason: "ClientsLimited", Type: v1.EventTypeNormal, Object: "Service",
-		Meaning: "An internal Service without source ranges could be reached at a public address, so Underlay [allows only internal clients](../how-to/expose-a-service.md#internal-load-balancer).",
+		Meaning: "An internal Service without source ranges could be reached at a public address, so Underlay [allows only internal clients](load-balancer-access.md#clients-of-internal-services).",
 		Advice:  "If other clients must connect, list all clients in `spec.loadBalancerSourceRanges`. `0.0.0.0/0` and `::/0` allow everyone.",
 	}
 	ExternalIPsIgnored = telemetry.Event{

@@ -19,6 +19,6 @@ const (
 	ManualReset          advice.Section = "docs/how-to/troubleshoot-volumes.md#reset-a-stuck-status"
 	ManualOtherOwner     advice.Section = "docs/how-to/troubleshoot-volumes.md#a-group-a-transfer-or-a-handover-blocks-the-volume"
 	ManualFailedSnapshot advice.Section = "docs/how-to/troubleshoot-volumes.md#readytouse-is-false-for-a-volumesnapshot"
-	ManualReadOnly       advice.Section = "docs/how-to/use-volumes.md#read-only-volumes"
-	ManualRetype         advice.Section = "docs/how-to/use-volumes.md#change-the-volume-type-or-metadata"
+	ManualReadOnly       advice.Section = "docs/reference/volumes.md#read-only-volumes"
+	ManualRetype         advice.Section = "docs/reference/volumes.md#resizing-and-retyping"
 )

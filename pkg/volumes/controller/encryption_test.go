@@ -193,7 +193,7 @@ func TestEncrypted_MigrationNeedsConfirmation(t *testing.T) {
 		refused(w, p.ControllerModifyVolume, retype(id, "plain", "never"), codes.FailedPrecondition, "gave up")
 		for _, to := range []string{"fast-luks", "luks"} { // one confirmation is for one retype
 			refused(w, p.ControllerModifyVolume, retype(id, to, "on-demand"), codes.FailedPrecondition,
-				"must stay encrypted", "use-volumes.md#change-the-volume-type-or-metadata")
+				"must stay encrypted", "volumes.md#resizing-and-retyping")
 			if err := p.client.SetMetadata(t.Context(), id, map[string]string{"cinder.csi.openstack.org/encryption": ""}); err != nil {
 				t.Fatal(err)
 			}

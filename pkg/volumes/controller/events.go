@@ -88,7 +88,7 @@ var (
 	eventRestoreUncertain = telemetry.Event{
 		Reason: "RestoredDataUncertain", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired, Harm: telemetry.DataLoss,
 		Meaning: "A backup was restored although its volume may have wrong data, be too short or be unencrypted. " +
-			"An annotation of the PVC or `sparseRestore` has accepted that, or the volume was in use already. The message names the risk.",
+			"You accepted that risk with an annotation of the PVC or with `sparseRestore`, or the volume was in use already. The message names the risk.",
 		Advice: "Check the restored data before you rely on it, and follow the steps in the message.",
 	}
 	eventRestoreRestarted = telemetry.Event{
@@ -115,7 +115,7 @@ var (
 	eventUnknownParameter = telemetry.Event{
 		Reason: "UnknownParameter", Type: "Warning", Object: "PersistentVolumeClaim, VolumeSnapshot or VolumeGroupSnapshotContent", Until: telemetry.Expired, Harm: telemetry.NoLoss,
 		Meaning: "The driver does not recognize a parameter or a PVC annotation. The message suggests the correct name. " +
-			"The request is refused if the parameter may mean a volume type, encryption or a backup, or is in a VolumeAttributesClass. Otherwise it is ignored.",
+			"The request is refused if the parameter's name suggests a volume type, encryption or a backup, or if it is in a VolumeAttributesClass. Otherwise it is ignored.",
 		Advice: "Correct the name. Parameters are immutable, so recreate the object that has them. Existing volumes are not affected.",
 	}
 )

@@ -207,7 +207,7 @@ var groupSnapshotClass = parameterTable[groupRequest]{on: "VolumeGroupSnapshotCl
 	{
 		Parameter{
 			Name: "consistency", Default: "none", Ours: true, synonyms: []string{"consistent", "writeOrder", "frozen", "quiesced"},
-			Meaning: "[What keeps the order of writes](../how-to/use-volumes.md#volume-group-snapshots): `backend` or `application`. Required if several of the volumes are attached.",
+			Meaning: "[Whether the storage backend or the application keeps the volumes consistent](volumes.md#group-snapshots): `backend` or `application`. Required if several of the volumes are attached.",
 		},
 		func(o *groupRequest, _, value string) error {
 			if value != "backend" && value != "application" {

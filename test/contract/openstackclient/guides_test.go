@@ -110,10 +110,11 @@ func (l *commandLine) use(ctx context.Context, account config.Global, feature st
 func TestGuides_FirstService(t *testing.T) {
 	needClient(t)
 	forPods, _, _ := strings.Cut(guide.Block(t, "route-pod-traffic.md", "Network requirements", "security group"), "\n")
+	const access = guide.Root + "/docs/reference/load-balancer-access.md"
 	_, managed, _ := strings.Cut(guide.Block(t, "deploy.md", "Create cloud.conf", "[LoadBalancer]"), "[LoadBalancer]")
 	for provider, rules := range map[string]string{
-		"amphora": guide.Block(t, "expose-a-service.md", "Security groups", "10.0.0.0/24"),
-		"ovn":     guide.Block(t, "expose-a-service.md", "Security groups", "0.0.0.0/0"),
+		"amphora": guide.BlockOf(t, access, "Security group rules for NodePorts", "10.0.0.0/24"),
+		"ovn":     guide.BlockOf(t, access, "Security group rules for NodePorts", "0.0.0.0/0"),
 	} {
 		t.Run(provider, func(t *testing.T) {
 			t.Parallel()

@@ -64,7 +64,6 @@ func TestExposeAService(t *testing.T) {
 		{"Restrict access with loadBalancerSourceRanges", served(w, "office", func(e exposed) bool {
 			return slices.Equal(e.Listeners[0].AllowedCIDRs, []string{"198.51.100.0/24"})
 		})},
-		{"When a port is not opened", served(w, "office", exposed.public)},
 		{"Preserve the client source IP", served(w, "forwarded", func(e exposed) bool {
 			return e.Listeners[0].Protocol == "HTTP" && strings.EqualFold(e.Listeners[0].InsertHeaders["X-Forwarded-For"], "true")
 		})},

@@ -167,7 +167,7 @@ func TestSecurityContext_MergedIntoDefaults(t *testing.T) {
 
 // TestUpgrade_DNSPolicyAndOpenMetrics upgrades from a release with the defaults of upstream's 2.37.1, and a ServiceMonitor.
 func TestUpgrade_DNSPolicyAndOpenMetrics(t *testing.T) {
-	const link, tokenFile = "docs/how-to/deploy.md#dial-tcp-lookup-keystone-no-such-host", "bearerTokenFile"
+	const link, tokenFile = "docs/how-to/troubleshoot-the-installation.md#dial-tcp-lookup-keystone-no-such-host", "bearerTokenFile"
 	cluster := helm.Start(t, helm.V4)
 	release := installed(t, cluster, controllerRelease("dnsPolicy: ClusterFirstWithHostNet\nserviceMonitor: {enabled: true}"), "monitored")
 	defer cluster.Uninstall(t, release)

@@ -36,7 +36,7 @@ Run ` + "`underlay migrate`" + ` to locate the workloads and their configuration
 ## Source ranges with OVN
 
 Gardener, Magnum's Cluster API driver and Kubespray's Terraform module open the NodePorts to everyone, which
-[prevents source ranges from working](../how-to/expose-a-service.md#source-ranges-with-ovn) with OVN.
+[prevents source ranges from working](load-balancer-access.md#source-ranges-with-ovn) with OVN.
 
 ## OpenShift
 

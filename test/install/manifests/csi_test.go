@@ -226,7 +226,7 @@ func TestDriver_CSIDriverObject(t *testing.T) {
 
 // TestDriver_SidecarFlags: the attacher lists the volumes of the whole
 // project seldom, and the provisioner lets a restore go where its snapshot is, whatever
-// node was chosen (docs/how-to/use-volumes.md#availability-zones-and-topology).
+// node was chosen (docs/reference/volumes.md#availability-zones-and-topology).
 func TestDriver_SidecarFlags(t *testing.T) {
 	for _, c := range renderDriver(t).controller.Spec.Template.Spec.Containers {
 		args := strings.Join(c.Args, " ")

@@ -28,14 +28,14 @@ func (n Notice) NotAsAsked() bool {
 var (
 	UnknownAnnotation = declareWarning(telemetry.Event{Reason: "UnknownAnnotation", Harm: telemetry.NoLoss,
 		Meaning: "An annotation is ignored because its name or prefix is wrong, because it is [for another provider](annotations.md#annotations-of-other-providers), or because it tunes a port that the Service does not have. " +
-			"If it may mean a protection, [no new port is opened](../how-to/expose-a-service.md#when-a-port-is-not-opened).",
+			"If its name resembles a security setting, [no new port is opened](load-balancer-access.md#when-a-port-is-not-opened).",
 		Advice: "Use the suggested setting, add the port, or remove the annotation."})
 	UnknownConfigKey = declareWarning(telemetry.Event{Reason: "UnknownConfigKey", Harm: telemetry.NoLoss,
-		Meaning: "`cloud.conf` has a key without effect that may mean a protection, so [no new public port is opened](../how-to/expose-a-service.md#when-a-port-is-not-opened).",
+		Meaning: "`cloud.conf` has a key without effect whose name resembles a security setting, so [no new public port is opened](load-balancer-access.md#when-a-port-is-not-opened).",
 		Advice:  "Run `underlay config check FILE`, [correct the line](../how-to/change-cloud-conf.md) and restart the controller manager."})
 	NodePortsExposed = declareWarning(telemetry.Event{Reason: "NodePortsExposed", Harm: telemetry.NoLoss,
 		Meaning: "An internal Service uses `ovn`, a member node has a public address, and a security group rule lets all clients reach the NodePorts there.",
-		Advice:  "If the rule is in the Service's managed group, set `spec.loadBalancerSourceRanges`. Otherwise, [narrow the rule](../how-to/expose-a-service.md#security-groups)."})
+		Advice:  "If the rule is in the Service's managed group, set `spec.loadBalancerSourceRanges`. Otherwise, [narrow the rule](load-balancer-access.md#security-group-rules-for-nodeports)."})
 	SettingNotSupported = declareWarning(telemetry.Event{Reason: "SettingNotSupported", Harm: telemetry.NoLoss,
 		Meaning: "Octavia or the provider does not support a setting. The Service works without it.",
 		Advice:  "Remove the setting, or choose another provider with `lb-provider`. An unsupported security setting is an error instead, and a Service that has no address yet gets none."})
@@ -46,7 +46,7 @@ var (
 		Meaning: "With `externalTrafficPolicy: Local`, nodes without a pod drop traffic because the health monitor is missing or has only just started, " +
 			"or, with `ovn`, because Underlay may not read EndpointSlices or no member node has a pod.",
 		Advice: "If the monitor is new, wait. Otherwise, allow the load balancer to reach `healthCheckNodePort` and set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. " +
-			"With `ovn`, [let the members follow the pods](../how-to/expose-a-service.md#client-source-ip-with-ovn), or do what the message says."})
+			"With `ovn`, [let the members follow the pods](load-balancers.md#local-traffic-policy-with-ovn), or do what the message says."})
 	ManualSettingKept = declareWarning(telemetry.Event{Reason: "ManualSettingKept", Harm: telemetry.NoLoss,
 		Meaning: "An adopted load balancer keeps allowed CIDRs or a PROXY protocol setting that the Service does not specify.",
 		Advice:  "Set the value that you want in the Service."})
@@ -60,13 +60,13 @@ var (
 		Advice: "Set `spec.loadBalancerSourceRanges`, or recreate the Service with the `subnet-id` of a private network. If the Service should be public, remove the internal annotation."})
 	OpenAtGlobalAddress = declareWarning(telemetry.Event{Reason: "OpenAtGlobalAddress", Harm: telemetry.NoLoss,
 		Meaning: "An internal Service has a global IPv6 address and no source ranges in effect, so it may be publicly reachable.",
-		Advice:  "[Set source ranges](../how-to/expose-a-service.md#internal-ipv6-services) for both IP families."})
+		Advice:  "[Set source ranges](load-balancer-access.md#internal-ipv6-services) for both IP families."})
 	IPv6ClientsRestricted = declareWarning(telemetry.Event{Reason: "IPv6ClientsRestricted", Harm: telemetry.NoLoss,
 		Meaning: "This internal Service, or some of its ports, allows only IPv6 clients inside the project, even if the source ranges contain `::/0`. An upgrade has preserved this restriction.",
 		Advice:  "Replace `::/0` in `spec.loadBalancerSourceRanges` with the ranges of the clients. To allow all IPv6 clients, use `2000::/3` and `fc00::/7`."})
 	SourceRangesNotEnforced = declareWarning(telemetry.Event{Reason: "SourceRangesNotEnforced", Harm: telemetry.NoLoss,
 		Meaning: "Clients outside the source ranges can reach a port that already serves, or that cannot be checked. The message names the cause.",
-		Advice:  "With `ovn`, [narrow the rule or enable port security](../how-to/expose-a-service.md#source-ranges-with-ovn). Services of type `NodePort` then need their own rules."})
+		Advice:  "With `ovn`, [narrow the rule or enable port security](load-balancer-access.md#source-ranges-with-ovn). Services of type `NodePort` then need their own rules."})
 	AddressAdmitsNobody = declareWarning(telemetry.Event{Reason: "AddressAdmitsNobody", Harm: telemetry.NoLoss,
 		Meaning: "The load balancer is dual-stack, but the source ranges cover only one IP family. No client can reach the other address.",
 		Advice:  "Add a range for the other family. `::/0` or `0.0.0.0/0` allows everyone."})
@@ -78,16 +78,16 @@ var (
 		Advice:  "Compare the ID with `openstack subnet list`."})
 	SingleStack = declareWarning(telemetry.Event{Reason: "SingleStack", Harm: telemetry.NoLoss,
 		Meaning: "The load balancer has no address of one of the Service's IP families.",
-		Advice:  "Check the [dual-stack requirements](../how-to/expose-a-service.md#ipv6-and-dual-stack)."})
+		Advice:  "Check the [dual-stack requirements](load-balancers.md#dual-stack)."})
 	NodesShutOut = declareWarning(telemetry.Event{Reason: "NodesShutOut", Harm: telemetry.PossibleLoss,
 		Meaning: "The Service's security group cannot be added to some nodes, so the load balancer may not reach them.",
 		Advice:  "Do not mix stateful and stateless security groups, or allow the NodePorts in the nodes' own groups."})
 	SecurityGroupStays = declareWarning(telemetry.Event{Reason: "SecurityGroupStays", Harm: telemetry.NoLoss,
 		Meaning: "`manage-security-groups` was disabled. The Service's group is kept because traffic may depend on it, but it is no longer updated.",
-		Advice: "Enable the setting again, or [add your own rules](../how-to/expose-a-service.md#security-groups). " +
+		Advice: "Enable the setting again, or [add your own rules](load-balancer-access.md#security-group-rules-for-nodeports). " +
 			"In that case, run `openstack port unset --security-group GROUP PORT` for each node and delete the group."})
 	DefaultRulesKept = declareWarning(telemetry.Event{Reason: "DefaultRulesKept", Harm: telemetry.NoLoss,
-		Meaning: "The Service's security group is from an earlier release or another controller, and still has the rules that Neutron adds to a new group. " +
+		Meaning: "The Service's security group still has the rules that Neutron adds to a new group. " +
 			"They usually allow all egress. The nodes' own groups do not allow this traffic, or are not visible, so the nodes may depend on these rules.",
 		Advice: "Allow the traffic that the nodes need in their own security group, and then run `openstack security group rule delete RULE` for each rule in the message. " +
 			"Traffic that only these rules allow is then dropped. " +

@@ -12,7 +12,7 @@ import (
 )
 
 // These limits prevent one Service from exhausting the controller's memory. Each port has its own copy of the members,
-// the source ranges and some other lists. docs/how-to/update-a-load-balancer.md#limitations documents the limits.
+// the source ranges and some other lists. docs/reference/load-balancers.md#limitations documents the limits.
 const (
 	maxPorts     = 10_000
 	maxListItems = 250_000 // list items, such as source ranges and tags, summed over all ports
