@@ -263,8 +263,8 @@ func (l *testLab) followFlannelSteps(heading string, node *lab.Machine) {
 }
 
 // runKubectl runs a block as somebody who administers the cluster, in a folder that
-// has the whole cloud.conf.
-func (l *testLab) runKubectl(text string, node *lab.Machine) {
+// has the whole cloud.conf. It returns the output.
+func (l *testLab) runKubectl(text string, node *lab.Machine) string {
 	l.t.Helper()
 	dir := l.t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "cloud.conf"), []byte(l.Account.CloudConf(l.Network.RouterID)), 0o600); err != nil {
@@ -277,7 +277,9 @@ func (l *testLab) runKubectl(text string, node *lab.Machine) {
 	if node != nil {
 		cmd.Env = append(cmd.Env, "NODE="+node.Name)
 	}
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		l.t.Fatalf("%s: %v: %s", text, err, out)
 	}
+	return string(out)
 }

@@ -126,7 +126,7 @@ func onVolumes() bool {
 }
 
 func withTool() bool {
-	return onCilium() || slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestVerify_Snapshots", "TestOnLink_OVNKubelets", "TestDNS_L3Agent", "TestRecovery_Deleted"}, chosen)
+	return onCilium() || slices.ContainsFunc([]string{"TestVerify_L3Agent_HA", "TestVerify_L3Agent_Distributed", "TestVerify_OVN", "TestVerify_Snapshots", "TestOnLink_OVNKubelets", "TestDNS_L3Agent", "TestRecovery_Deleted", "TestMaintenance"}, chosen)
 }
 
 // chosen reports whether -run and -skip leave a test in.

@@ -154,21 +154,27 @@ func (l *testLab) whileAway(do func()) {
 	}
 }
 
-// noneLost fails where a request fails.
+// noneLost fails the test unless a Service answers all requests while its two pods are replaced.
 func (l *testLab) noneLost(name string, during func()) {
 	l.t.Helper()
-	failed, all, answers := l.underLoad(pageAt(l.address(name)), during)
 	pods := map[string]bool{}
-	for _, answer := range answers {
+	for _, answer := range l.wantNoLoss(pageAt(l.address(name)), during) {
 		pods[answer.pod] = true
 	}
 	if len(pods) < 4 {
 		l.t.Errorf("answers came from %d pods, want two old and two new ones", len(pods))
 	}
+}
+
+// wantNoLoss fails the test if a request fails during an operation. It returns the answers.
+func (l *testLab) wantNoLoss(page string, during func()) []asked {
+	l.t.Helper()
+	failed, all, answers := l.underLoad(page, during)
 	if len(failed) > 0 {
-		l.t.Errorf("%d of %d requests failed: %s", len(failed), all, strings.Join(failed[:min(5, len(failed))], "\n"))
+		l.t.Errorf("these requests failed: %s", strings.Join(failed[:min(5, len(failed))], "\n"))
 	}
-	l.log(fmt.Sprintf("%d requests to %s while its pods were replaced", all, name))
+	l.log(fmt.Sprintf("%d of %d requests to %s failed", len(failed), all, page))
+	return answers
 }
 
 // underLoad returns which requests failed of all that clients made meanwhile, and the answers to the others.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 )
 
@@ -38,6 +39,7 @@ func disguise(spec Spec, root string) error {
 		covers["proc/sys/"+name] = value
 	}
 	covers[firmwareUUID] = spec.UUID
+	covers["proc/sys/kernel/random/boot_id"] = uuid.NewString()
 	for target, value := range covers {
 		target = filepath.Join(root, target)
 		if _, err := os.Stat(target); os.IsNotExist(err) {
