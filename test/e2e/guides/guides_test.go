@@ -21,6 +21,9 @@ import (
 // patience is more than any step takes on a busy machine.
 const patience = 5 * time.Minute
 
+// awaitDefinitions is the command that waits until all custom resource definitions are served.
+var awaitDefinitions = "kubectl " + strings.Join(kube.AwaitDefinitions, " ")
+
 // step is a section of a page, and what has to come true after its commands.
 type step struct {
 	heading string
@@ -104,21 +107,49 @@ func kubernetes(t *testing.T) kube.Binaries {
 	return binaries
 }
 
-// newCluster starts two nodes and the controller manager. It returns the prelude of a shell that uses them.
-func newCluster(t *testing.T) (w *testcluster.World, prelude string) {
+// clusterOptions builds the programs of a cluster with a controller manager.
+func clusterOptions(t *testing.T) sandbox.Options {
 	t.Helper()
 	binaries := kubernetes(t)
 	controller, err := sandbox.BuildController(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	w = testcluster.New(t, guide.Root, sandbox.Options{Binaries: binaries, Controller: controller, NodeGrace: patience})
+	return sandbox.Options{Binaries: binaries, Controller: controller, NodeGrace: patience}
+}
+
+// preludeOf returns the command after which a shell uses a cluster and its cloud.
+func preludeOf(w *testcluster.World, binaries kube.Binaries) string {
+	return "export KUBECONFIG='" + w.Kubeconfig() + "' OS_CLIENT_CONFIG_FILE='" + w.CloudsYAMLPath() + "' OS_CLOUD=" + w.CloudName() +
+		" PATH='" + filepath.Dir(binaries[kube.Kubectl]) + "':$PATH"
+}
+
+// newCluster starts two nodes and the controller manager. It returns the prelude of a shell that uses them.
+func newCluster(t *testing.T) (w *testcluster.World, prelude string) {
+	t.Helper()
+	options := clusterOptions(t)
+	w = testcluster.New(t, guide.Root, options)
 	w.Lead()
 	w.JoinAll(1, 2)
 	w.Settled(patience)
 	w.Untainted("node-1", "node-2")
-	return w, "export KUBECONFIG='" + w.Kubeconfig() + "' OS_CLIENT_CONFIG_FILE='" + w.CloudsYAMLPath() + "' OS_CLOUD=" + w.CloudName() +
-		" PATH='" + filepath.Dir(binaries[kube.Kubectl]) + "':$PATH"
+	return w, preludeOf(w, options.Binaries)
+}
+
+// start runs a program until the test ends, and shows its log if the test fails.
+func start(t *testing.T, spec kube.ProcessSpec) {
+	t.Helper()
+	spec.LogFile = filepath.Join(t.TempDir(), "log")
+	process, err := kube.StartProcess(t.Context(), spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		process.Kill()
+		if t.Failed() {
+			t.Logf("%s:\n%s", spec.Name, process.LogTail(30))
+		}
+	})
 }
 
 // An example that no command names would be applied by no test.

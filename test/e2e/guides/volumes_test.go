@@ -99,8 +99,7 @@ func startDriver(t *testing.T, w *testcluster.World, prelude string) {
 	if err := sidecars.WriteDefinitions(t.Context(), dir); err != nil {
 		t.Fatal(err)
 	}
-	shell(t, prelude+"\nkubectl apply -f manifests/csi/csi-driver.yaml -f manifests/csi/storage-classes.yaml -f '"+sidecars.Definitions(dir)+"'\n"+
-		"kubectl wait crd --all --for=condition=Established --timeout=5m")
+	shell(t, prelude+"\nkubectl apply -f manifests/csi/csi-driver.yaml -f manifests/csi/storage-classes.yaml -f '"+sidecars.Definitions(dir)+"'\n"+awaitDefinitions)
 	kubeconfig := "--kubeconfig=" + w.Kubeconfig()
 	run(t, kube.Scheduler, kubeconfig, "--secure-port=0", "--leader-elect=false")
 	run(t, sidecars.SnapshotController, kubeconfig)
@@ -127,18 +126,7 @@ func run(t *testing.T, name string, args ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	process, err := kube.StartProcess(t.Context(), kube.ProcessSpec{
-		Name: name, Path: path, Args: args, Env: []string{"KUBECONFIG="}, LogFile: filepath.Join(t.TempDir(), "log"),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		process.Kill()
-		if t.Failed() {
-			t.Logf("%s:\n%s", name, process.LogTail(30))
-		}
-	})
+	start(t, kube.ProcessSpec{Name: name, Path: path, Args: args, Env: []string{"KUBECONFIG="}})
 }
 
 func build(t *testing.T, name string) (string, error) {

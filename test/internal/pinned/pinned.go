@@ -1,5 +1,5 @@
-// Package pinned builds the programs of other projects that tests run, from their source at pinned
-// versions. Each is built once and kept in the user's cache.
+// Package pinned provides the programs of other projects that tests run, at pinned versions. Each is built from
+// source or installed from conda-forge once, and kept in the user's cache.
 package pinned
 
 import (

@@ -6,13 +6,12 @@ import (
 	"debug/elf"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 
 	"underlay/hack/oci"
+	"underlay/test/internal/pinned"
 )
 
 // version is that of examples/ingress/traefik.yaml.
@@ -23,7 +22,7 @@ func Archive(dir string) string { return filepath.Join(dir, "traefik.tar") }
 
 // Lacks returns what this machine lacks for BuildImage.
 func Lacks() []string {
-	if _, err := exec.LookPath("micromamba"); err != nil {
+	if !pinned.CanInstall() {
 		return []string{"micromamba, to install Traefik"}
 	}
 	return nil
@@ -31,9 +30,9 @@ func Lacks() []string {
 
 // BuildImage makes the image in a folder, under the name of the official one. It needs the network once.
 func BuildImage(ctx context.Context, dir string) error {
-	binary, err := install(ctx)
+	binary, err := pinned.Package{Name: "traefik", Version: version}.Install(ctx, "traefik")
 	if err != nil {
-		return fmt.Errorf("install Traefik: %w", err)
+		return err
 	}
 	files := []oci.File{{Path: "/traefik", Source: binary, Mode: 0o755}}
 	loader, err := loaderOf(binary)
@@ -46,25 +45,6 @@ func BuildImage(ctx context.Context, dir string) error {
 	return oci.Image{
 		Ref: "docker.io/library/traefik:v" + version, Entrypoint: []string{"/traefik"}, Architecture: runtime.GOARCH, Files: files,
 	}.WriteFile(Archive(dir))
-}
-
-// install returns the program in the user's cache.
-func install(ctx context.Context) (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	prefix := filepath.Join(cache, "underlay", "traefik-"+version)
-	binary := filepath.Join(prefix, "bin", "traefik")
-	if _, err := os.Stat(binary); err == nil {
-		return binary, nil
-	}
-	out, err := exec.CommandContext(ctx, "micromamba", "create", "--quiet", "--yes", "--prefix", prefix,
-		"--override-channels", "--channel", "conda-forge", "traefik="+version).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return binary, nil
 }
 
 // loaderOf returns the dynamic loader that a program needs, if any.
