@@ -12,7 +12,7 @@ import (
 //
 //	go test ./test/docs -run TestVersion_Followed -update
 //	make generate
-const Release = "v0.9.0"
+const Release = "v0.10.0"
 
 // Get returns the version of this program: the one that the linker was given, as by make, or else Release.
 func Get() string {

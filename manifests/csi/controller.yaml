@@ -49,7 +49,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cinder-csi-plugin
-          image: registry.example.org/underlay/cinder-csi-plugin:v0.9.0
+          image: registry.example.org/underlay/cinder-csi-plugin:v0.10.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           command: [/bin/cinder-csi-plugin]

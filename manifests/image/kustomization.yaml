@@ -5,7 +5,7 @@ kind: Component
 images:
   - name: registry.example.org/underlay/openstack-cloud-controller-manager
     newName: registry.example.org/underlay/openstack-cloud-controller-manager
-    newTag: v0.9.0
+    newTag: v0.10.0
   - name: registry.example.org/underlay/cinder-csi-plugin
     newName: registry.example.org/underlay/cinder-csi-plugin
-    newTag: v0.9.0
+    newTag: v0.10.0

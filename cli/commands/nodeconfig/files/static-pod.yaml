@@ -23,7 +23,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: openstack-cloud-controller-manager
-      image: registry.example.org/underlay/openstack-cloud-controller-manager:v0.9.0
+      image: registry.example.org/underlay/openstack-cloud-controller-manager:v0.10.0
       imagePullPolicy: IfNotPresent
       terminationMessagePolicy: FallbackToLogsOnError
       command: [/bin/openstack-cloud-controller-manager]
