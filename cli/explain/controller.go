@@ -130,9 +130,11 @@ func (s *checker) checkController(ctx context.Context) Hop {
 		leases = s.snapshot.Leases(ctx, wanted.Namespace)
 	}
 	lease, name := first(leases.Value, func(l *coordination.Lease) bool { return l.Name == wanted.Name }), "Lease "+wanted.Namespace+"/"+wanted.Name
+	wantsNoPods := p.workload != nil && p.workload.Wanted == 0
 	switch {
 	case lease != nil && ptr.Deref(lease.Spec.HolderIdentity, "") == "":
-		if released := lease.Spec.RenewTime; released != nil && s.now.Sub(released.Time) < startupGracePeriod {
+		justReleased := lease.Spec.RenewTime != nil && s.now.Sub(lease.Spec.RenewTime.Time) < startupGracePeriod
+		if justReleased && !wantsNoPods {
 			return waiting(hopController, name+" has just been released, as during a restart")
 		}
 		return stopped(name + " has no holder")
@@ -141,7 +143,7 @@ func (s *checker) checkController(ctx context.Context) Hop {
 	case lease != nil:
 		host, _, _ := strings.Cut(*lease.Spec.HolderIdentity, "_")
 		return ok(hopController, "running on "+host)
-	case p.workload != nil && p.workload.Wanted == 0:
+	case wantsNoPods:
 		return stopped(p.workload.String() + " has no pods")
 	case leases.Err != nil:
 		return unknownUnlessDenied(hopController, leases.Err)

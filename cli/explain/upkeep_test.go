@@ -106,11 +106,7 @@ func TestUpkeep_RestartIsAFaultAfterAMinute(t *testing.T) {
 		"kube-proxy": func(w *cluster) {
 			w.create(starting(kubeProxyPod("worker-0")), kubeProxyPod("worker-1"))
 		},
-		"controller manager": func(w *cluster) {
-			kubetest.Update(w.t, w.kube.CoordinationV1().Leases("kube-system"), "cloud-controller-manager", func(l *coordination.Lease) {
-				l.Spec.HolderIdentity, l.Spec.RenewTime = nil, new(metav1.NowMicro())
-			})
-		},
+		"controller manager": (*cluster).releaseLease,
 	} {
 		inCluster(t, name, func(_ *testing.T, w *cluster) {
 			w.service()
@@ -121,6 +117,27 @@ func TestUpkeep_RestartIsAFaultAfterAMinute(t *testing.T) {
 			w.wantVerdict(false, true)
 		})
 	}
+}
+
+// releaseLease does what a controller manager does when it stops.
+func (cl *cluster) releaseLease() {
+	kubetest.Update(cl.t, cl.kube.CoordinationV1().Leases("kube-system"), "cloud-controller-manager", func(l *coordination.Lease) {
+		l.Spec.HolderIdentity, l.Spec.RenewTime = nil, new(metav1.NowMicro())
+	})
+}
+
+func TestUpkeep_ControllerScaledToZeroIsNotARestart(t *testing.T) {
+	inCluster(t, "at once", func(t *testing.T, w *cluster) {
+		w.service()
+		w.releaseLease()
+		r := w.reader()
+		r.Workloads[0].Wanted, r.Workloads[0].Ready = 0, 0
+		overview, err := r.Cluster(t.Context())
+		w.must(err)
+		if got := overview.Findings; len(got) != 1 || got[0].Hop != "controller manager" || got[0].State != explain.Degraded {
+			t.Errorf("got the findings %+v, want only the stopped controller manager", got)
+		}
+	})
 }
 
 func TestUpkeep_NewProxyPodThatCrashesIsAFault(t *testing.T) {
