@@ -163,7 +163,7 @@ func (r row) hasStepFor(command string) bool {
 // take does a step, and reports whether the message has it.
 func (w *world) take(step string, p problem, message string) bool {
 	if action := p.byHand[step]; action != nil {
-		found := strings.Contains(message, step)
+		found := strings.Contains(strings.Join(strings.Fields(message), " "), step) // the manual wraps its lines
 		if found {
 			action()
 		}
