@@ -151,7 +151,7 @@ func (n *node) follow(heading string, selected plugin) {
 	for _, line := range slices.Concat(guide.BlocksOf(n.t, pluginSteps, heading)...) {
 		begins := func(prefix string) bool { return strings.HasPrefix(line, prefix) }
 		switch {
-		case begins("#"), begins("kubectl drain"), begins("kubectl uncordon"):
+		case begins("#"), begins("kubectl drain"), begins("kubectl uncordon"), begins("kubectl annotate"):
 		case begins("kubectl label") && strings.HasSuffix(line, "-"):
 			n.running = plugin{}
 		case begins("kubectl label"):
