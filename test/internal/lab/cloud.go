@@ -22,8 +22,11 @@ import (
 	"underlay/test/internal/tenant"
 )
 
+// simulatorPort differs from the ports of OpenStack, which the relays to a real cloud occupy in the same namespace.
+const simulatorPort = "5080"
+
 // SimulatorAddress is where the simulated cloud answers its own namespace.
-const SimulatorAddress = "127.0.0.1:5000"
+const SimulatorAddress = "127.0.0.1:" + simulatorPort
 
 // openCloud logs in to the cloud that the options name, or to a simulated one that
 // it starts on every address of this namespace.
@@ -34,7 +37,7 @@ func (l *Lab) openCloud(ctx context.Context) error {
 		l.Cloud, err = tenant.Login(ctx, l.Account)
 		return err
 	}
-	listener, err := kube.Listen(ctx, "0.0.0.0:5000")
+	listener, err := kube.Listen(ctx, "0.0.0.0:"+simulatorPort)
 	if err != nil {
 		return fmt.Errorf("serve the simulated cloud: %w", err)
 	}
@@ -53,7 +56,7 @@ func (l *Lab) openCloud(ctx context.Context) error {
 	if l.Cloud, err = tenant.Login(ctx, l.Account); err != nil {
 		return err
 	}
-	l.Account.AuthURL = simulator.IdentityURL("http://" + apiAddress.Addr().String() + ":5000")
+	l.Account.AuthURL = simulator.IdentityURL("http://" + apiAddress.Addr().String() + ":" + simulatorPort)
 	return nil
 }
 
