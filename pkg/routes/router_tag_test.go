@@ -124,6 +124,24 @@ func TestRouterTag_ReplacesFormerClusterID(t *testing.T) {
 	})
 }
 
+func TestRouterTag_FormerTagOfLaterNodeRemovedAtRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, identified)
+		w.join(0, 1)
+		p := w.start()
+		pass(time.Minute)
+		w.join(1, 2)
+		former := owner.RouterTag{Cluster: "former", Server: w.servers[nodeName(1)].ID}.String()
+		w.addTags(former)
+		pass(10 * time.Minute)
+		w.wantTags(w.tagFor(0), former)
+		p.end()
+		defer w.start().end()
+		pass(time.Minute)
+		w.wantTags(w.tagFor(0))
+	})
+}
+
 func TestRouterTag_PrunesManyDeletedClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, identified)

@@ -23,11 +23,30 @@ func isTagCall(call proxy.Call) bool {
 	return strings.Contains(call.Pattern, "/tags/")
 }
 
-// routerTags returns the tags that a cluster has added to the router.
-func (on *tenant) routerTags(ctx context.Context, cluster string) ([]owner.RouterTag, error) {
+// allRouterTags returns the tags that clusters have added to the router.
+func (on *tenant) allRouterTags(ctx context.Context) ([]owner.RouterTag, error) {
 	var answer struct{ Router struct{ Tags []string } }
 	err := on.client.Do(ctx, http.MethodGet, "network", "/v2.0/routers/"+on.router, nil, &answer)
-	return lists.Filter(owner.RouterTags(answer.Router.Tags), func(tag owner.RouterTag) bool { return tag.Cluster == cluster }), err
+	return owner.RouterTags(answer.Router.Tags), err
+}
+
+// routerTags returns the tags that one cluster has added to the router.
+func (on *tenant) routerTags(ctx context.Context, cluster string) ([]owner.RouterTag, error) {
+	all, err := on.allRouterTags(ctx)
+	return lists.Filter(all, func(tag owner.RouterTag) bool { return tag.Cluster == cluster }), err
+}
+
+// removeRouterTags removes the tags of earlier clusters. A controller manager removes such a tag only if the server in
+// the tag is already a node when it tags the router. Otherwise it removes the tag after its next restart.
+func (on *tenant) removeRouterTags(t *testing.T) {
+	t.Helper()
+	tags, err := on.allRouterTags(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tag := range tags {
+		on.must(t, http.MethodDelete, "network", "/v2.0/routers/"+on.router+"/tags/"+tag.String(), nil, nil)
+	}
 }
 
 // tagged waits until the router has one tag of the cluster, which names the server of a current node.

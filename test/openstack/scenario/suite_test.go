@@ -119,6 +119,7 @@ func tell(t *testing.T, on *tenant, nodes int, pace pace) {
 		return &suite{World: newWorld(t, on), on: on, nodes: nodes, pace: pace}
 	}
 	t.Run("life of a cluster", func(t *testing.T) {
+		on.removeRouterTags(t)
 		s := begin(t)
 		s.Lead(s.pace.flags()...)
 		for _, scenario := range scenarios {
