@@ -174,5 +174,5 @@ var cloudsKeys = []Key{
 var retiredGlobalKeys = []Key{
 	{Name: "secret-name", UsedBy: Controller, Retired: "credentials are not read from a Secret by name; mount the Secret as a file: it is read again when it changes"},
 	{Name: "secret-namespace", UsedBy: Controller, Retired: "credentials are not read from a Secret by name; mount the Secret as a file: it is read again when it changes"},
-	{Name: "kubeconfig-path", UsedBy: Controller, Retired: "the kubeconfig is a flag now: --kubeconfig"},
+	{Name: "kubeconfig-path", UsedBy: Controller, Retired: "use the flag --kubeconfig"},
 }
