@@ -137,6 +137,26 @@ func (l *testLab) followStatus(db *database, node string) {
 	}
 }
 
+// deleteVolumeAttachment follows the troubleshooting guide for a deleted Node: it waits until the pod is gone, and then
+// deletes the VolumeAttachment of the node.
+func (l *testLab) deleteVolumeAttachment(db *database, node string) {
+	l.t.Helper()
+	l.until(volumeTime, func(ctx context.Context) string {
+		now, err := l.Client.CoreV1().Pods("default").Get(ctx, db.name+"-0", metav1.GetOptions{})
+		if err != nil || now.UID == db.pod {
+			return fmt.Sprintf("%s has no new pod: %v", db.name, err)
+		}
+		return ""
+	})
+	attachments, err := l.Client.StorageV1().VolumeAttachments().List(l.t.Context(), metav1.ListOptions{})
+	l.must(err)
+	for i := range attachments.Items {
+		if attachment := &attachments.Items[i]; attachment.Spec.NodeName == node {
+			l.kubectl("delete", "volumeattachment", attachment.Name)
+		}
+	}
+}
+
 // untilNode waits until the Node meets a condition.
 func (l *testLab) untilNode(name, what string, is func(*corev1.Node) bool) (node *corev1.Node) {
 	l.t.Helper()

@@ -21,7 +21,7 @@ func TestRecovery_Deleted(t *testing.T) {
 	losses := []struct {
 		after            time.Duration
 		advice, withNode bool
-	}{{}, {advice: true}, {after: 50 * time.Second}, {after: 50 * time.Second, advice: true}, {after: 100 * time.Second, advice: true, withNode: true}}
+	}{{}, {advice: true}, {after: 50 * time.Second}, {after: 50 * time.Second, advice: true}, {after: 100 * time.Second, withNode: true}}
 	w := newRecoveryLab(t, 2+len(losses))
 	var creations, deletions []func(*testLab)
 	for n, loss := range losses {
@@ -40,8 +40,8 @@ func TestRecovery_Deleted(t *testing.T) {
 				deleted, what := time.Now(), "server deleted"
 				if loss.withNode {
 					w.kubectl("delete", "node", node)
-					w.followStatus(db, node)
-					w.recovered("server and Node deleted, advice followed, from the deletion", w.untilServing(db, "node-2").Sub(deleted), 4*time.Minute)
+					w.deleteVolumeAttachment(db, node)
+					w.recovered("server, Node and VolumeAttachment deleted, from the deletion", w.untilServing(db, "node-2").Sub(deleted), 4*time.Minute)
 					return
 				}
 				var notReady time.Time
