@@ -133,7 +133,7 @@ func (s *checker) checkController(ctx context.Context) Hop {
 	wantsNoPods := p.workload != nil && p.workload.Wanted == 0
 	switch {
 	case lease != nil && ptr.Deref(lease.Spec.HolderIdentity, "") == "":
-		justReleased := lease.Spec.RenewTime != nil && s.now.Sub(lease.Spec.RenewTime.Time) < startupGracePeriod
+		justReleased := lease.Spec.RenewTime != nil && s.now.Sub(lease.Spec.RenewTime.Time).Abs() < startupGracePeriod
 		if justReleased && !wantsNoPods {
 			return waiting(hopController, name+" has just been released, as during a restart")
 		}

@@ -140,6 +140,21 @@ func TestUpkeep_ControllerScaledToZeroIsNotARestart(t *testing.T) {
 	})
 }
 
+func TestUpkeep_SlowLocalClockDoesNotHideStoppedController(t *testing.T) {
+	inCluster(t, "ten minutes behind", func(t *testing.T, w *cluster) {
+		w.service()
+		kubetest.Update(t, w.kube.CoordinationV1().Leases("kube-system"), "cloud-controller-manager", func(l *coordination.Lease) {
+			l.Spec.HolderIdentity, l.Spec.RenewTime = nil, new(metav1.NewMicroTime(time.Now().Add(10*time.Minute)))
+		})
+		time.Sleep(5 * time.Minute)
+		overview, err := w.reader().Cluster(t.Context())
+		w.must(err)
+		if got := overview.Findings; len(got) != 1 || got[0].Hop != "controller manager" || got[0].State != explain.Degraded {
+			t.Errorf("got the findings %+v, want only the stopped controller manager", got)
+		}
+	})
+}
+
 func TestUpkeep_NewProxyPodThatCrashesIsAFault(t *testing.T) {
 	inCluster(t, "at once", func(_ *testing.T, w *cluster) {
 		w.service()
